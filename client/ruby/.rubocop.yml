@@ -12,8 +12,15 @@ Style/StringLiteralsInInterpolation:
 Metrics/AbcSize:
   Max: 23
 
+# The limits on length leave space for one statement per effect. The limits on branches are the strict ones.
 Metrics/ClassLength:
-  Max: 120
+  Max: 220
+
+Metrics/ModuleLength:
+  Max: 160
+
+Metrics/MethodLength:
+  Max: 16
 
 Metrics/CyclomaticComplexity:
   Max: 10

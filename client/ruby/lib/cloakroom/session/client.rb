@@ -2,6 +2,7 @@
 
 require_relative "codec"
 require_relative "connection"
+require_relative "link_meta"
 require_relative "reader"
 require_relative "scope_index"
 require_relative "update"
@@ -21,34 +22,38 @@ module Cloakroom
 
     # Manages the sessions of one namespace. It works without a request, so jobs and admin pages can use it.
     class Client
-      # The metadata key that ties "remember me" cookies to a session. It holds their identifier and lifetime.
-      REMEMBER = "cloakroom.remember"
       # The metadata key that marks a trial session, created only to check for a revocation.
       PROBE = "cloakroom.probe"
-      NOTES = [REMEMBER, ScopeIndex::NOTE].freeze
+      # The store's own keys in a session's metadata, which the device list hides.
+      PRIVATE_META = [LinkMeta::KEY, ScopeIndex::META_KEY].freeze
       TIMES = %i[created seen deadline ended].freeze
       private_constant :TIMES
 
       attr_reader :namespace, :connection, :reader, :users, :codec
 
-      # Reports all revocations that this fiber makes during the block to +request+. A request's own "log out
-      # everywhere" must not block its login, whereas anyone else's must.
-      def self.reporting_to(request)
+      # Reports the device calls that this fiber makes during the block to +listener+. A request's own "log out
+      # everywhere" must not refuse its login, by the rule "a revocation refuses earlier logins", but anyone else's
+      # must.
+      def self.reporting_to(listener)
         outer = Thread.current[:cloakroom_request]
-        Thread.current[:cloakroom_request] = request
+        Thread.current[:cloakroom_request] = listener
         yield
       ensure
         Thread.current[:cloakroom_request] = outer
       end
 
-      # The OwnCalls of the request that this fiber serves, or nil.
-      def self.request = Thread.current[:cloakroom_request]
+      # The DeviceCallListener of the request that this fiber serves, or nil.
+      def self.listener = Thread.current[:cloakroom_request]
 
       # The user name for the store's internal records about +user+. A hash tag puts it in that user's slot.
       def self.reserved(purpose, user)
         name = user.to_s.b
-        "cloakroom.#{purpose}:#{name.include?("}") ? name : "{#{name}}"}".byteslice(0, 1024)
+        tagged = name.include?("}") ? name : "{#{name}}"
+        "cloakroom.#{purpose}:#{tagged}".byteslice(0, 1024)
       end
+
+      # The name whose revocation ends those remember cookies of +user+ that are not linked to a device.
+      def self.unlinked_cookies_name(user) = reserved("untied", user)
 
       # +user+ and +serializer+ are the store's options. Only #update_all_devices needs them.
       def initialize(redis, namespace, user: nil, serializer: Marshal)
@@ -61,20 +66,22 @@ module Cloakroom
 
       # The sessions of a user, most recently used first. +current+ is the token of "this device".
       def devices(user, current: nil)
-        list(Users.name_of(user), *(["CURRENT", stored(current)] if current)).map { |reply| build(Device, reply) }
+        user = Users.name_of(user)
+        options = current ? ["CURRENT", stored_token(current)] : []
+        list(user, *options).map { |reply| build(Device, reply) }
       end
 
       # The full metadata of a user's sessions by handle, most recently used first.
-      def meta_by_handle(user) = list(user).to_h { |each| [each["handle"], Client.pairs(each["meta"])] }
+      def meta_by_handle(user) = list(user).to_h { |device| [device["handle"], Client.pairs(device["meta"])] }
 
       # Whether the user has a session with this handle.
       def device?(user, handle) = !connection.call("SESSION.CHECK", namespace, "USERS", 1, user, handle).first.nil?
 
       def end_device(user, handle)
         user = Users.name_of(user)
-        revoke_untied_cookies(user, handle)
+        revoke_unlinked_cookies(user, handle)
         ended = call("SESSION.REVOKE", namespace, user, "HANDLE", 1, handle).positive?
-        request&.device_ended(handle) if ended
+        listener&.device_ended(handle) if ended
         ended
       end
 
@@ -82,27 +89,27 @@ module Cloakroom
       # keep, and +handle+ its handle, which stays valid if another request replaces the token.
       def end_all_devices(user, except: nil, handle: nil)
         user = Users.name_of(user)
-        kept = spared(except, handle)
+        kept = except_option(except, handle)
         owned = call("SESSION.REVOKE", namespace, user, "ALL", *kept)
         shared = ScopeIndex.new(self).find(user).sum do |owner, handles|
           call("SESSION.REVOKE", namespace, owner, "HANDLE", handles.size, *handles, *kept)
         end
-        request&.all_ended(user, except&.to_s)
+        listener&.all_ended(user, except&.to_s)
         owned + shared
       end
 
       # Sets and removes keys in all of a user's sessions, and returns how many sessions have the change.
       def update_all_devices(user, set: {}, remove: [])
         update = Update.new(self, Users.name_of(user), set, remove)
-        update.run.tap { request&.all_updated(update) }
+        count = update.run
+        listener&.all_updated(update)
+        count
       end
 
       # Ends sessions in an ordinary login or logout, which does not wait for fsync. Returns how many.
       def log_out_handles(user, handles)
-        words = ["SESSION.REVOKE", namespace, user, "HANDLE", handles.size, *handles]
-        connection.insist(*words, "NOSYNC")
-      rescue Redis::CommandError => e
-        e.message.include?("'NOSYNC'") ? connection.insist(*words) : raise # Servers before 0.4.0 lack NOSYNC.
+        command = ["SESSION.REVOKE", namespace, user, "HANDLE", handles.size, *handles]
+        connection.compat.with_no_sync(command) { |args| connection.insist(*args) }
       end
 
       def why_ended(token)
@@ -121,7 +128,7 @@ module Cloakroom
       alias ended ended_devices
 
       # Sends any command, at most once.
-      def call(*words) = connection.once(*words)
+      def call(*args) = connection.once(*args)
 
       # Converts a map reply to a Hash. RESP2 sends a map as a flat array.
       def self.pairs(reply)
@@ -138,28 +145,30 @@ module Cloakroom
 
       private
 
-      def request
-        current = Client.request
+      # The current request's listener, if that request has a session in this namespace.
+      def listener
+        current = Client.listener
         current if current && current.namespace.to_s == namespace.to_s
       end
 
-      # Maps a request's pending id, which the server does not know yet, to the stored token.
-      def stored(token) = request&.stored_token(token.to_s) || token
+      # Maps a request's next id, which the server does not know yet, to the stored token.
+      def stored_token(token) = listener&.stored_token(token.to_s) || token
 
-      def spared(token, handle)
-        handle ||= request&.handle_of(token.to_s) if token
+      # The option of SESSION.REVOKE that keeps one session.
+      def except_option(token, handle)
+        handle = listener&.handle_of(token.to_s) if token && !handle
         return ["EXCEPTHANDLE", handle] if handle
 
-        token ? ["EXCEPT", stored(token)] : []
+        token ? ["EXCEPT", stored_token(token)] : []
       end
 
-      # If the device's session has no linked "remember me" cookie, the device may hold an unlinked one. So this method
+      # If the device's session has no linked remember cookie, its browser may have an unlinked one. So this method
       # revokes all of the user's unlinked cookies, by recording a revocation time on the server.
-      def revoke_untied_cookies(user, handle)
+      def revoke_unlinked_cookies(user, handle)
         meta = meta_by_handle(user)[handle]
-        return unless meta && meta[REMEMBER].to_s.empty?
+        return unless meta && meta[LinkMeta::KEY].to_s.empty?
 
-        connection.call("SESSION.REVOKE", namespace, Client.reserved("untied", user), "ALL")
+        connection.call("SESSION.REVOKE", namespace, Client.unlinked_cookies_name(user), "ALL")
       end
 
       def list(user, *options)
@@ -168,8 +177,9 @@ module Cloakroom
         loop do
           cursor, page = connection.call("SESSION.LIST", namespace, user, "CURSOR", cursor, *options)
           found.concat(page.map { |reply| Client.pairs(reply) })
-          return found.sort_by { |each| each.values_at("seen", "handle") }.reverse! if cursor.to_s == "0"
+          break if cursor.to_s == "0"
         end
+        found.sort_by { |device| device.values_at("seen", "handle") }.reverse
       end
 
       def build(type, reply)
@@ -181,10 +191,19 @@ module Cloakroom
         case name
         when *TIMES then Time.at(0, value, :millisecond)
         when :current, :bound then value == 1
-        when :addresses then Client.pairs(value).map { |ip, at| RecentAddress.new(Client.text(ip), convert(:seen, at)) }
-        when :meta then Client.pairs(value.to_a.flatten.map { |bytes| Client.text(bytes).scrub }).except(*NOTES)
+        when :addresses then recent_addresses(value)
+        when :meta then public_meta(value)
         else Client.text(value)
         end
+      end
+
+      def recent_addresses(reply)
+        Client.pairs(reply).map { |address, seen| RecentAddress.new(Client.text(address), convert(:seen, seen)) }
+      end
+
+      def public_meta(reply)
+        texts = reply.to_a.flatten.map { |bytes| Client.text(bytes).scrub }
+        Client.pairs(texts).except(*PRIVATE_META)
       end
     end
   end

@@ -28,19 +28,23 @@ module Cloakroom
         data.each do |name, value|
           bytes = encode(value)
           old = stored[name]
-          fields[name] = old && (old == bytes || same_value?(old, bytes)) ? old : bytes
+          is_unchanged = old && (old == bytes || same_value?(old, bytes))
+          fields[name] = is_unchanged ? old : bytes
         end
         fields
       end
 
       private
 
-      # Whether two encoded values are equal. They are also compared after decoding, because an encrypting serializer
-      # never writes the same bytes twice.
+      # Whether two different encodings stand for the same value. They are also compared after decoding, because an
+      # encrypting serializer never writes the same bytes twice.
       def same_value?(old, bytes)
         value = decode(old)
         again = encode(value)
-        again == bytes || (again != old && Marshal.dump(value) == Marshal.dump(decode(bytes)))
+        return true if again == bytes
+        return false if again == old # The serializer is deterministic, so different bytes mean a different value.
+
+        Marshal.dump(value) == Marshal.dump(decode(bytes))
       rescue TypeError
         false # Treat a value that Marshal cannot dump as changed.
       end
@@ -49,7 +53,8 @@ module Cloakroom
 
       # Marshal's first byte rules out an integer, which saves the slower match.
       def decode(bytes)
-        bytes.getbyte(0) != Marshal::MAJOR_VERSION && bytes.match?(/\A-?\d+\z/) ? bytes.to_i : @serializer.load(bytes)
+        is_integer = bytes.getbyte(0) != Marshal::MAJOR_VERSION && bytes.match?(/\A-?\d+\z/)
+        is_integer ? bytes.to_i : @serializer.load(bytes)
       end
     end
   end

@@ -17,7 +17,7 @@ module Cloakroom
         @client = connect(options)
         @users = client.users
         @codec = client.codec
-        @takeover = takeover(options[:take_over])
+        @takeover = new_takeover(options[:take_over])
         @record_addresses = flag(options, :record_addresses)
         @grace = options.fetch(:grace, 30).to_f
         @lifetime = Lifetime.of(options)
@@ -27,23 +27,34 @@ module Cloakroom
 
       # Returns the session with the given id, or nil. Raises Replaced if the session has another id now.
       def find(id, browser)
-        from = browser.address if @record_addresses
-        (browser.socket? ? HeldRecord : Record).find(client, id, from) || take_over(id, browser)
+        address = browser.address if @record_addresses
+        record_class = browser.socket? ? SocketRecord : Record
+        record = record_class.find(client, id, address)
+        return record if record
+
+        take_over(id, browser)
       end
 
       # Deletes the Redis key in which the previous session store (redis-rack) kept this session.
-      def forget(token) = token && @takeover&.forget(token)
+      def delete_old_key(token)
+        @takeover&.delete_old_key(token) if token
+      end
 
+      # The idle timeout that the namespace's policy gives the sessions of +user+, or anonymous ones.
       def policy_idle(user)
-        Client.pairs(client.connection.call("SESSION.POLICY", client.namespace))[user ? "idle" : "anon-idle"]
+        policy = Client.pairs(client.connection.call("SESSION.POLICY", client.namespace))
+        policy[user ? "idle" : "anon-idle"]
       end
 
       # Extends a session to +seconds+, or warns once if a preset forbids that. Errors are only logged, so that the
       # response still sets its cookie.
-      def cover(record, seconds, browser)
-        return if seconds.nil? || record.last_for(seconds) || @reported
+      def fit_lifetime(record, seconds, browser)
+        return if seconds.nil?
 
-        @reported = true
+        fits = record.fit_lifetime(seconds)
+        return if fits || @warned_of_preset
+
+        @warned_of_preset = true
         browser.warn("the preset of namespace #{client.namespace} ends sessions before their cookie (#{seconds} s)")
       rescue Redis::BaseError => e
         browser.warn("a session may end before its cookie: #{e.message}")
@@ -72,27 +83,43 @@ module Cloakroom
         raise ArgumentError, "#{name} must be true or false, not #{value.inspect}"
       end
 
-      def takeover(options)
-        Takeover.new(client, **(options == true ? {} : options)) if options
+      def new_takeover(options)
+        return unless options
+        return Takeover.new(client) if options == true
+
+        Takeover.new(client, **options)
       end
 
+      # Migrates the session that redis-rack has stored under +token+. Returns its Record, or nil.
       def take_over(token, browser)
+        return unless @takeover
+
         seconds = nil
-        record = @takeover&.move(token, browser) do |data, ttl|
+        record = @takeover.move(token, browser) do |data, ttl|
           seconds = [ttl, lifetime].max.clamp(0, Lifetime::LONGEST).nonzero?
-          [*import(data.transform_keys(&:to_s).compact, seconds), *Record.counted("META", browser.meta)]
+          convert_old_session(data.transform_keys(&:to_s).compact, seconds, browser)
         end
-        cover(record, seconds, browser) if record
+        fit_lifetime(record, seconds, browser) if record
         record
       end
 
-      # Converts a session from the previous store. If its Redis key's TTL exceeds the default cookie lifetime, it is
-      # treated as a "remember me" session and keeps that TTL.
-      def import(data, seconds)
-        cookie = Lifetime.new(lifetime)
-        stamp = lifetime.positive? && cookie.choose(seconds) ? cookie.stamp : {}
-        [users.names(data).first, *(["IDLE", seconds] if seconds),
-         *Record.counted("FIELDS", Takeover.converting { codec.dump(data) }.merge(stamp))]
+      # Returns the user of a migrating session, and the options that store it for +seconds+.
+      def convert_old_session(data, seconds, browser)
+        user = users.names(data).first
+        fields = Takeover.converting { codec.dump(data) }
+        idle = seconds ? ["IDLE", seconds] : []
+        [user, [*idle, *Record.counted("FIELDS", fields.merge(migrated_lifetime_field(seconds))),
+                *Record.counted("META", browser.meta)]]
+      end
+
+      # If the old key's TTL exceeds the default cookie lifetime, the session is treated as a "remember me" session, and
+      # keeps that TTL as its custom lifetime.
+      def migrated_lifetime_field(seconds)
+        return {} unless lifetime.positive?
+
+        cookie_lifetime = Lifetime.new(lifetime)
+        is_custom = cookie_lifetime.choose(seconds)
+        is_custom ? cookie_lifetime.next_field : {}
       end
     end
   end

@@ -2,6 +2,7 @@
 
 require "redis"
 require_relative "auth_age"
+require_relative "compat/older_servers"
 require_relative "low_level_client"
 
 module Cloakroom
@@ -27,54 +28,63 @@ module Cloakroom
     SessionLimit = LimitReached
     NoSession = Gone
 
-    # Sends commands through a Redis or a pool, and decides whether they are resent when a reply is lost.
+    # Sends commands through a Redis or a pool. Its three methods differ in what happens when a reply is lost: #once
+    # never resends the command, #call leaves that to the Redis client, and #insist keeps resending it.
     class Connection
       ERRORS = { "SESSLIMIT" => LimitReached, "BLOCKED" => Blocked, "NOSESSION" => Gone, "REVOKED" => Gone,
                  "REPLACED" => Replaced }.freeze
       # Seconds between attempts while a login moves the session to another shard.
-      PAUSES = [0.01, 0.05, 0.25].freeze
-      # How many seconds #insist keeps retrying after the first lost reply.
-      PATIENCE = 3
+      TRYAGAIN_PAUSES = [0.01, 0.05, 0.25].freeze
+      # For how long #insist resends a command after the first lost reply, and how long it waits in between.
+      RESEND_SECONDS = 3
+      RESEND_PAUSE = 0.05
       TOKEN_BYTES_MIN = 22
       REVOKED_ADVICE = "If another service or a job has reset the password during this request, " \
                        'call env["cloakroom"].begin_login after it'
-      # The errors for a command that the server, a node of its cluster or the account lacks.
       UNAVAILABLE = /\A(?:ERR (?:unknown command|this is not a Cloakroom)|NOPERM)|needs version/
-      private_constant :ERRORS, :PAUSES, :PATIENCE, :TOKEN_BYTES_MIN, :REVOKED_ADVICE
+      private_constant :ERRORS, :TRYAGAIN_PAUSES, :RESEND_SECONDS, :RESEND_PAUSE, :TOKEN_BYTES_MIN, :REVOKED_ADVICE,
+                       :UNAVAILABLE
 
-      # Whether the server has the option SEEN, and NOREUSE for SESSION.ROTATE.
-      attr_reader :seen, :no_reuse
+      # The fallbacks for older servers.
+      attr_reader :compat
+
+      # Whether +error+ says that the server, a node of its cluster or the account lacks the command.
+      def self.command_unavailable?(error) = UNAVAILABLE.match?(error.message)
 
       def initialize(redis)
         @redis = redis
-        @auth_age = AuthAge.new
-        @seen = Feature.new(/\AERR unknown option 'SEEN'/)
-        @no_reuse = Feature.new(/\AERR unknown option 'NOREUSE'/)
+        @compat = Compat::OlderServers.new(self)
       end
 
       # Sends an idempotent command, which the Redis client may resend.
-      def call(*words) = deliver(words) { |redis, bytes| redis.call(*bytes) }
+      def call(*args) = execute(args) { |redis, bytes| redis.call(*bytes) }
 
       # Sends a command without retries. A PING goes first, so that the client reconnects if its idle connection died.
-      def once(*words)
-        deliver(words) do |redis, bytes|
+      def once(*args)
+        execute(args) do |redis, bytes|
           ping(redis)
           redis.without_reconnect { redis.call(*bytes) }
         end
       end
 
-      # Sends an idempotent command whose outcome decides which cookie is valid. Resends it after a lost reply, and
-      # after the errors in +despite+. A login passes +began+ for AuthAge. Only the first attempt has the word +first+.
-      def insist(*words, despite: %w[UNCERTAIN], began: nil, first: nil)
-        began || first ? attempt([*words, *first], began) : call(*words)
+      # Sends an idempotent command whose outcome decides which cookie is valid. After a lost reply, it resends the
+      # command for RESEND_SECONDS, by the rule "a lost reply logs nobody out", and then raises the last error.
+      #   despite               the errors that count as a lost reply
+      #   began                 for a login, as described in Login
+      #   first_attempt_option  an option that is left out when the command is resent
+      def insist(*args, despite: %w[UNCERTAIN], began: nil, first_attempt_option: nil)
+        return call(*args) unless began || first_attempt_option
+
+        send_with_fresh_options([*args, *first_attempt_option], began)
       rescue Redis::BaseConnectionError, Redis::CommandError => e
         raise if e.is_a?(Redis::CommandError) && !e.message.start_with?(*despite)
 
         now = AuthAge.now / 1000
-        raise if now > (deadline ||= now + PATIENCE)
+        deadline ||= now + RESEND_SECONDS
+        raise if now > deadline
 
-        first = nil
-        sleep(0.05)
+        first_attempt_option = nil
+        sleep(RESEND_PAUSE)
         retry
       end
 
@@ -83,41 +93,68 @@ module Cloakroom
 
       private
 
-      # Sends a command without the client's retries, which would send stale options. A PING connects first, because
-      # connecting inside redis-rb 5's +without_reconnect+ may raise another library's errors.
-      def attempt(words, began)
-        deliver(words) do |redis, bytes|
+      # Sends a command without the client's own retries, which would repeat options that hold for one attempt only. A
+      # PING connects first, because connecting inside redis-rb 5's +without_reconnect+ may raise another library's
+      # errors.
+      def send_with_fresh_options(args, began)
+        execute(args) do |redis, bytes|
           ping(redis) if redis.respond_to?(:connected?) && !redis.connected?
-          redis.without_reconnect { @auth_age.with_option(redis, began) { |option| redis.call(*bytes, *option) } }
+          redis.without_reconnect do
+            with_login_time(redis, began) { |option| redis.call(*bytes, *option) }
+          end
         end
       rescue Gone => e
-        raise e.revoked? ? Gone.new("#{e.message}. #{REVOKED_ADVICE}") : e, cause: nil
+        raise unless e.revoked?
+
+        raise Gone, "#{e.message}. #{REVOKED_ADVICE}", cause: nil
       end
 
-      # Converts arguments to bytes, because redis-rb 4 cannot join text with binary strings.
-      def binary(words) = words.map { |word| (text = word.to_s).ascii_only? ? text : text.b }
+      # Yields the option that tells the server when a login +began+.
+      def with_login_time(redis, began, &block)
+        case began
+        when nil then yield []
+        when Time then yield ["AUTHAT", AuthAge.milliseconds(began)]
+        else compat.with_auth_age(redis, began, &block)
+        end
+      end
 
-      def deliver(words)
-        bytes = binary(words)
+      # Yields a client and the encoded arguments. Turns the server's error replies into the store's errors.
+      def execute(args)
+        bytes = binary(args)
         borrow { |redis| closing_on_failure(redis) { yield redis, bytes } }
       rescue Redis::BaseError => e
-        # Drop the cause of an error reply: redis-client's error holds the whole command, including its token.
-        raise unless e.is_a?(Redis::CommandError) || e.cause.respond_to?(:command)
+        raise unless error_reply?(e)
 
-        code = (reply = e.message.b)[/\A\w+/]
-        retry if code == "TRYAGAIN" && (pauses ||= PAUSES.dup).any? && sleep(pauses.shift)
+        reply = e.message.b
+        code = reply[/\A\w+/]
+        pauses ||= TRYAGAIN_PAUSES.dup
+        if code == "TRYAGAIN" && pauses.any?
+          sleep(pauses.shift)
+          retry
+        end
+        # The cause is dropped, because redis-client's error contains the whole command, including its token.
         raise ERRORS.fetch(code, e.class), without_tokens(reply, bytes), cause: nil
       end
 
+      def error_reply?(error) = error.is_a?(Redis::CommandError) || error.cause.respond_to?(:command)
+
+      # Converts arguments to bytes, because redis-rb 4 cannot join text with binary strings.
+      def binary(args)
+        args.map do |arg|
+          text = arg.to_s
+          text.ascii_only? ? text : text.b
+        end
+      end
+
       # Removes tokens from an error. Unlike Cloakroom, Redis quotes the arguments of an unknown session command.
-      def without_tokens(reply, words)
+      def without_tokens(reply, args)
         message = reply.partition(", with args").first
-        words.each { |word| message.gsub!(word, "(redacted)") if word.bytesize >= TOKEN_BYTES_MIN }
+        args.each { |arg| message.gsub!(arg, "(redacted)") if arg.bytesize >= TOKEN_BYTES_MIN }
         message.force_encoding(Encoding::UTF_8).scrub!
         return message unless reply.match?(/\AERR unknown command .SESSION\./i)
         return "#{message}: this store needs a newer Cloakroom server" if reply.include?("with: (redacted)")
 
-        "ERR this is not a Cloakroom server: it has no #{words.first}. " \
+        "ERR this is not a Cloakroom server: it has no #{args.first}. " \
           "Connect the session store to cloakroom-server instead of Redis or Valkey"
       end
 
@@ -129,11 +166,14 @@ module Cloakroom
 
       # Runs the block under the client's lock, which +close+ and redis-rb 5's +without_reconnect+ do not take.
       def exclusively(redis)
-        redis.is_a?(Redis) ? redis.send(:synchronize) { yield redis } : yield(LowLevelClient.adapt(redis))
+        return yield LowLevelClient.adapt(redis) unless redis.is_a?(Redis)
+
+        redis.send(:synchronize) { yield redis }
       end
 
-      # Closes the connection if a command is interrupted, or the next command would get its reply. This needs +ensure+,
-      # because Timeout and Thread#kill skip +rescue+.
+      # Closes the connection if a command is interrupted. Otherwise the next command, perhaps of another request, would
+      # get its reply, against the rule "requests are isolated". This needs +ensure+, because Timeout and Thread#kill
+      # skip +rescue+.
       def closing_on_failure(redis)
         answered = false
         reply = yield

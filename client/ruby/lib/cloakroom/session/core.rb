@@ -2,21 +2,24 @@
 
 require_relative "client"
 require_relative "codec"
+require_relative "concurrent_changes"
 require_relative "config"
-require_relative "handover"
+require_relative "cookie_delivery"
 require_relative "ids"
-require_relative "inheritance"
+require_relative "invariant"
 require_relative "lifetime"
 require_relative "login"
 require_relative "login_writer"
-require_relative "origin"
+require_relative "placeholder"
 require_relative "record"
+require_relative "request_cookie"
+require_relative "save_kind"
 require_relative "secrets"
-require_relative "sockets/held_record"
+require_relative "session_settings"
+require_relative "sockets/socket_access"
 require_relative "sockets/watcher"
 require_relative "storage"
 require_relative "takeover"
-require_relative "terms"
 require_relative "users"
 
 module Cloakroom
@@ -26,204 +29,336 @@ module Cloakroom
       def initialize(message = "this change of the session needs a new cookie, which the response cannot set") = super
     end
 
-    # The framework-independent session of one request.
+    # The session of one request, independent of the framework. It decides what to store, and Storage stores it.
     #
-    # #logout, #reset and #destroy need no cookie, and take effect immediately. #login and #renew only choose the next
-    # #id, which #commit stores. A request that fails in between sends no cookie, so the old id must stay valid.
+    # #remove_user, #reset and #log_out need no new cookie, so they reach the server at once. #schedule_login and
+    # #schedule_renewal only choose the next #id, and #commit stores it. If the application raises in between, the
+    # response has no cookie, so the browser's id must still be valid.
     class Core
-      attr_reader :loaded_mark
+      # The #link_id that the session had when the request read it.
+      attr_reader :loaded_link_id
 
-      # Opens a session. +browser+ provides +cookie+, +meta+ for the device list, and +warn+ for logging.
+      # Reads the session of +id+. +browser+ provides +cookie+, +meta+ for the device list, and +warn+ for logging.
       def self.open(config, id, browser)
-        origin = Origin.new(config, browser, id)
-        new(config, origin.open, origin)
+        request_cookie = RequestCookie.new(config, browser, id)
+        record = request_cookie.find_session
+        new(config, record, request_cookie)
       end
 
-      def initialize(config, record, origin)
+      def initialize(config, record, request_cookie)
         @config = config
-        @storage = Storage.new(config, record, origin)
-        @ids = {} # The next session id to issue for each user.
-        @loaded_mark = mark
+        @storage = Storage.new(config, record, request_cookie)
+        @next_ids = {} # The id that the next login or renewal gets, by user. The application may have seen it.
+        @loaded_link_id = link_id
       end
 
-      # Returns a copy of this object. Returns nil if no browser has the id yet, because #close may end that session.
-      def copy(config, browser) = (Core.new(config, record.dup, origin.for(browser)) unless @storage.undelivered?)
+      # Returns a copy for another middleware. Returns nil if no browser has the id yet, because #close may end it.
+      def copy(config, browser)
+        return if @storage.undelivered?
+
+        Core.new(config, record.dup, request_cookie.copy_for(browser))
+      end
 
       def inspect = "#<#{self.class}>"
 
       def record = @storage.record
 
-      def origin = @storage.origin
-
-      def lifetime = terms.lifetime
-
-      def parked? = @storage.parked?
-
-      # Applies an Update to the request's copy of the session, if the update affected it.
-      def updated(update)
-        @storage.updated(update) if user && (user == update.user || @config.users.names(data).include?(update.user))
-      end
-
-      def refresh(insist:) = @storage.refresh(insist: insist)
-
-      # Ends the session if its id was never sent to a browser.
-      def close = @storage.close
+      def lifetime = settings.lifetime
 
       # The logged-in user, as recorded on the server.
       def user = @storage.record.user
 
-      # Returns a copy of the stored data, without user keys unless the server has a logged-in user.
+      # Whether the request is late: another request has given the browser a newer id.
+      def cookie_was_replaced? = request_cookie.cookie_was_replaced?
+
+      # Whether #reset has moved the session to an id that no browser knows.
+      def was_reset? = @storage.was_reset?
+
+      # Returns a copy of the stored data. It has no user keys unless the server has a logged-in user.
       def data
-        data = @config.codec.load(parked? ? {} : @storage.fields)
+        data = @config.codec.load(was_reset? ? {} : @storage.fields)
         user ? data : @config.users.strip(data)
       end
 
-      # The session id that the browser will have after #commit.
-      def id
-        return record.token if record.token && !parked? && (!new_id? || (record.superseded? && !@login))
+      def changed?(data) = dump(data) != @storage.fields
 
-        @ids[next_user] ||= origin.id_for(@login) || Ids.generate(next_user || record.token)
+      # Reads the session again. Storage#refresh describes the result.
+      def refresh = @storage.refresh
+
+      # Applies the request's own Update to its copy of the session, if the update has reached that session.
+      def apply_update(update)
+        return unless user
+        return unless user == update.user || @config.users.names(data).include?(update.user)
+
+        @storage.apply_update(update)
       end
 
-      def id?(token) = token == record.token || @ids.value?(token)
+      # The id that the browser will have after #commit.
+      def id
+        return record.token if keeps_id?
 
-      # Schedules a Login under a new session id, even if its user is already logged in. The old id has no grace period.
-      def login(login) = @login = login
+        @next_ids[next_user] ||= choose_next_id
+      end
 
-      # Schedules a session id renewal. The old id stays valid for +grace+ more seconds.
-      def renew(grace = @config.grace) = @grace = grace
+      # Whether +token+ is the session's current id, or one that #id has announced.
+      def id?(token) = token == record.token || @next_ids.value?(token)
 
-      # Withdraws a login or renewal that is not stored yet.
-      def cancel = @login = @grace = nil
+      # Schedules a Login under a new id, even if its user is logged in already. The old id gets no grace period.
+      def schedule_login(login)
+        @login = login
+      end
 
-      def new_id? = new_user? || (pending? && (parked? || !@storage.undelivered?))
+      # Schedules a renewal of the id. The old id stays valid for +grace+ more seconds.
+      def schedule_renewal(grace)
+        @renewal_grace = grace
+      end
 
+      # Withdraws the scheduled login or renewal.
+      def cancel_scheduled
+        @login = nil
+        @renewal_grace = nil
+      end
+
+      # Whether the scheduled login is for a user who does not own the session yet.
       def new_user? = !@login.nil? && @login.user != user
+
+      # Whether #commit will replace the id. An id that an early #save has stored is new enough for any renewal.
+      def new_id?
+        return true if new_user?
+
+        scheduled? && (was_reset? || !@storage.undelivered?)
+      end
 
       def needs_cookie?(data) = new_id? || (record.token.nil? && data.any?)
 
-      def changed?(data) = dump(data) != @storage.fields
+      # Ends the login and deletes +keys+, but keeps the id and the other data.
+      def remove_user(keys)
+        return @storage.log_out if was_reset?
 
-      # Logs the user out and deletes +keys+, keeping the session id and other data. With +partly+, only deletes +keys+.
-      def logout(keys, partly: false)
-        return @storage.destroy if parked?
-
-        # The application may already have seen the next session id, so reuse it for the anonymous session.
-        @ids[nil] = @ids.delete(user) unless partly
-        @storage.log_out(keys, partly: partly)
+        # The application may already have seen the user's next id, so the anonymous session takes it over.
+        @next_ids[nil] = @next_ids.delete(user)
+        @storage.remove_user(keys)
       rescue Gone
-        destroy
+        log_out
       end
 
-      # Invalidates the session id and drops the data. The session moves to an id that no browser knows, so that #renew
-      # or #login can continue it as the same device. Otherwise it ends with the request.
+      # Deletes the +keys+ of a Warden scope whose user does not own the session. The owner stays logged in.
+      def remove_scope(keys)
+        return @storage.log_out if was_reset?
+
+        @storage.remove_scope(keys)
+      rescue Gone
+        log_out
+      end
+
+      # Invalidates the id and drops the data, as for +reset_session+. Applications call that both to log out and before
+      # a login, so the session only moves to an id that no browser knows. A login or renewal in this request continues
+      # it as the same device. Otherwise it ends with the request.
       def reset
-        record.token ? settle { @storage.park } : destroy
+        return log_out unless record.token
+
+        @storage.reset
+        clear_scheduled
       rescue Redis::CommandError
-        destroy
+        log_out
       end
 
-      def destroy = settle { @storage.destroy }
-
-      # The identifier that links "remember me" cookies to the session, or nil.
-      def mark = (terms.mark if user && !new_user?)
-
-      # Goes on with the Record of a remembered device.
-      def resume(found) = settle { @storage.resume(found) }
-
-      # Stores that "remember me" cookies are tied to the committed session. Terms#remember describes the arguments.
-      def remember(...)
-        @storage.remember(...)
-        ScopeIndex.new(@config.client).add(@config.users.names(data) - [user], user, terms)
+      # Ends the session.
+      def log_out
+        @storage.log_out
+        clear_scheduled
       end
 
-      # Saves the changes that do not need a new cookie. A new user is logged in on a copy of the session, so that the
-      # server can reject the login right away, and #close can undo it.
+      # The identifier that the session shares with its linked remember cookies, or nil.
+      def link_id
+        settings.link_id if user && !new_user?
+      end
+
+      # Continues with the Record of a remembered device.
+      def resume_device(found)
+        @storage.resume_device(found)
+        clear_scheduled
+      end
+
+      # Stores a LinkMeta value in the committed session. That can lengthen its life, so its scopes are indexed again.
+      def store_link(link_meta)
+        @storage.store_link(link_meta)
+        ScopeIndex.new(@config.client).add(@config.users.names(data) - [user], user, settings)
+      end
+
+      # Saves before the commit. A new user is logged in to a separate session, so that the server can refuse the login
+      # right away, and #close can still undo it. Any other change of the id waits for #commit.
       def save(data)
         fields = dump(data)
-        return settle { @storage.log_in_copy(id, fields, @login) } if new_user?
-        return if parked? || new_id?
-
-        record.token ? @storage.update(fields) : (create(fields) if fields.any?)
+        case classify_early_save(fields)
+        when SaveKind::LOG_IN then log_in_early(fields)
+        when SaveKind::CREATE then create(fields)
+        when SaveKind::MERGE then @storage.merge(fields)
+        end
       end
 
-      # Stores everything, and returns whether the response must set the cookie.
-      #   seconds     the cookie lifetime that the application set, if any; 0 lasts until the browser closes
+      # Stores everything, and returns whether the response must set the cookie. Raises Gone if another request has
+      # ended the session or its login, unless this request logs in with a credential.
+      #   seconds     the cookie lifetime that the application has set, if any; 0 lasts until the browser closes
       #   keep_empty  stores a new session even if it has no data
       def commit(data, seconds: nil, keep_empty: false)
-        @storage.destroy if parked? && !pending?
-        @storage.terms = terms.after_login(anonymous: !user) if new_user?
-        owner = next_user
-        chosen = terms.choose(seconds, keep_short: owner && !@login)
-        index_scopes(owner, data, chosen) if owner
-        prolonged = write(dump(data), chosen, keep_empty)
-        @storage.deliver || prolonged
+        @storage.log_out if was_reset? && !scheduled?
+        lifetime_changed = prepare_settings(data, seconds)
+        fields = dump(data)
+        kind = classify_save(fields, lifetime_changed, keep_empty)
+        cookie_extended = send_save(kind, fields, lifetime_changed)
+        has_new_id = @storage.deliver
+        has_new_id || cookie_extended
       end
+
+      # Ends the session if its id was never sent to a browser.
+      def close = @storage.close
 
       private
 
-      def terms = @storage.terms
+      def request_cookie = @storage.request_cookie
 
-      def pending? = !(@login || @grace).nil?
+      def settings = @storage.settings
 
-      def next_user = @login&.user || (user if @grace || !parked?)
+      def scheduled? = !(@login || @renewal_grace).nil?
 
       def dump(data) = @config.codec.dump(data, @storage.baseline)
 
-      # Indexes the session's other Warden users before it is saved, and again whenever its lifetime may grow.
-      def index_scopes(owner, data, chosen)
-        return if !@config.users.scopes? && terms[ScopeIndex::NOTE].empty?
+      # The user who will own the session after #commit.
+      def next_user
+        return @login.user if @login
+        return if was_reset? && !@renewal_grace
 
-        others = @config.users.names(data) - [owner]
-        note = ScopeIndex.dump(others)
-        return if note == terms[ScopeIndex::NOTE] && (others.empty? || !(@login || chosen))
-
-        terms[ScopeIndex::NOTE] = note
-        ScopeIndex.new(@config.client).add(others, owner, terms)
+        user
       end
 
-      # Saves the session, and returns whether the cookie was extended.
-      def write(fields, chosen, keep_empty)
-        if record.token.nil? && !@login then create(fields) if fields.any? || keep_empty
-        elsif new_id? then replace_id(fields, chosen)
-        elsif chosen || terms.notes_changed? || lifetime.due? then return prolong(fields, chosen)
-        else
-          @storage.update(fields)
+      def keeps_id?
+        return false if record.token.nil? || was_reset?
+        return true unless new_id?
+
+        # By the rule "a superseded request can finish", its renewal saves the data but issues no id.
+        record.superseded? && !@login
+      end
+
+      def choose_next_id
+        derived_id = request_cookie.derived_id_for(@login) if @login
+        derived_id || Ids.generate(next_user || record.token)
+      end
+
+      # Brings the timeouts and metadata up to date for the commit. Returns whether the cookie's lifetime has changed.
+      def prepare_settings(data, seconds)
+        @storage.settings = settings.after_login(anonymous: !user) if new_user?
+        owner = next_user
+        lifetime_changed = settings.choose_lifetime(seconds, keep_short: owner && !@login)
+        index_scopes(owner, data, @login || lifetime_changed) if owner
+        lifetime_changed
+      end
+
+      # Indexes the session's other Warden users before they are saved, and again whenever the session may live longer.
+      def index_scopes(owner, data, may_live_longer)
+        indexed = settings[ScopeIndex::META_KEY]
+        return if indexed.empty? && !@config.users.scopes?
+
+        others = @config.users.names(data) - [owner]
+        wanted = ScopeIndex.dump(others)
+        needs_longer_entries = may_live_longer && others.any?
+        return if wanted == indexed && !needs_longer_entries
+
+        settings[ScopeIndex::META_KEY] = wanted
+        ScopeIndex.new(@config.client).add(others, owner, settings)
+      end
+
+      def classify_early_save(fields)
+        return SaveKind::LOG_IN if new_user?
+        return SaveKind::NOTHING if was_reset? || new_id?
+        return SaveKind::MERGE if record.token
+
+        fields.any? ? SaveKind::CREATE : SaveKind::NOTHING
+      end
+
+      def classify_save(fields, lifetime_changed, keep_empty)
+        return classify_first_save(fields, keep_empty) if record.token.nil?
+        return @login ? SaveKind::LOG_IN : SaveKind::RENEW if new_id?
+        return SaveKind::EXTEND if lifetime_changed || settings.meta_changed? || lifetime.resend_due?
+
+        SaveKind::MERGE
+      end
+
+      def classify_first_save(fields, keep_empty)
+        return SaveKind::LOG_IN if @login
+
+        fields.any? || keep_empty ? SaveKind::CREATE : SaveKind::NOTHING
+      end
+
+      # Returns whether the cookie must be sent again, with the same id, because its lifetime was extended.
+      def send_save(kind, fields, lifetime_changed)
+        case kind
+        when SaveKind::MERGE then @storage.merge(fields)
+        when SaveKind::CREATE then create(fields)
+        when SaveKind::LOG_IN then log_in(fields)
+        when SaveKind::RENEW then renew_as_scheduled(fields, lifetime_changed)
+        when SaveKind::EXTEND then return lifetime_changed ? change_lifetime(fields) : extend_lifetime(fields)
         end
         false
       end
 
-      # Extends the cookie's lifetime. If another request may have replaced the token, the cookie cannot be resent. In
-      # that case, if the application changed the lifetime (+chosen+), the session gets a new id and a new cookie.
-      def prolong(fields, chosen)
-        wanted = chosen || lifetime.due?
-        current = @storage.prolong(fields)
-        terms.cover(record) if chosen
-        rotate(fields, renew) if chosen && !current && !@storage.undelivered?
-        wanted && current
+      def create(fields)
+        @storage.create(id, fields)
+        clear_scheduled
       end
 
-      def replace_id(fields, chosen)
-        @storage.unpark(fields, @login) if parked? && !(user && new_user?)
-        return settle { @storage.log_in(id, fields, @login) } if @login
-
-        rotate(fields, @grace)
-        terms.cover(record) if chosen
+      def log_in(fields)
+        # Another user's login begins a new session, and so does not continue the one that was reset.
+        changes_user = user && new_user?
+        @storage.continue_after_reset(fields, @login) if was_reset? && !changes_user
+        @storage.log_in(id, fields, @login)
+        clear_scheduled
       end
 
-      def create(fields) = settle { @storage.create(id, fields) }
+      def log_in_early(fields)
+        @storage.log_in_early(id, fields, @login)
+        clear_scheduled
+      end
 
-      # Renews the session id. Unless the application has already seen the next id, it stays in the same cluster slot,
+      def renew_as_scheduled(fields, lifetime_changed)
+        @storage.continue_after_reset(fields, @login) if was_reset?
+        renew(fields)
+        settings.fit_lifetime(record) if lifetime_changed
+      end
+
+      # Unless the application has already seen the next id, an id with a grace period stays in its cluster slot,
       # because a move to another shard allows no grace period.
-      def rotate(fields, grace)
-        settle { @storage.renew(@ids[user] || Ids.generate((user if grace.zero?) || record.token), fields, grace) }
+      def renew(fields)
+        slot_key = user && @renewal_grace.zero? ? user : record.token
+        new_id = @next_ids[user] || Ids.generate(slot_key)
+        @storage.renew(new_id, fields, @renewal_grace)
+        clear_scheduled
       end
 
-      # Runs a write, and then clears the pending login or renewal.
-      def settle
-        yield
-        @ids.clear
-        cancel
+      # Returns whether to resend the cookie. If another request may have replaced the id meanwhile, this response must
+      # not bring the old id back, by the rule "a late response keeps the newer cookie".
+      def extend_lifetime(fields)
+        is_due = lifetime.resend_due?
+        id_is_current = @storage.merge_with_settings(fields)
+        is_due && id_is_current
+      end
+
+      # Like #extend_lifetime, for a lifetime that the application has just chosen. The browser must learn of that one,
+      # so if the id cannot be resent, the session gets a new id.
+      def change_lifetime(fields)
+        id_is_current = @storage.merge_with_settings(fields)
+        settings.fit_lifetime(record)
+        return id_is_current if id_is_current || @storage.undelivered?
+
+        schedule_renewal(@config.grace)
+        renew(fields)
+        false
+      end
+
+      # Forgets the scheduled login or renewal and its id, once a write has made them obsolete.
+      def clear_scheduled
+        @next_ids.clear
+        cancel_scheduled
       end
     end
   end

@@ -11,11 +11,11 @@ module Cloakroom
 
       CRC = Array.new(256) { |byte| 8.times.reduce(byte << 8) { |bits, _| (bits << 1) ^ (bits[15] * 0x11021) } }.freeze
 
-      # The CRC16 of a name or of its {hash tag}, cut to 14 bits.
+      # The cluster slot of a name: the CRC16 of the name or of its {hash tag}, cut to 14 bits.
       def self.slot(name)
-        (name.b[/\A[^{]*\{([^}]+)\}/, 1] || name).each_byte.reduce(0) do |crc, byte|
-          ((crc & 0xff) << 8) ^ CRC[(crc >> 8) ^ byte]
-        end & 0x3fff
+        hash_tag = name.b[/\A[^{]*\{([^}]+)\}/, 1]
+        checksum = (hash_tag || name).each_byte.reduce(0) { |crc, byte| ((crc & 0xff) << 8) ^ CRC[(crc >> 8) ^ byte] }
+        checksum & 0x3fff
       end
 
       # Two-character id suffixes, indexed by the bits of the cluster slot that they flip. The CRC is linear, so a
@@ -23,22 +23,25 @@ module Cloakroom
       SUFFIXES = [*"0".."9", *"A".."Z", *"a".."z"].repeated_permutation(2).to_h { |two| [slot(two.join), two.join] }
       private_constant :CRC, :SUFFIXES
 
-      # Generates an id with more than 192 random bits, in the same cluster slot as +home+ if that is given.
-      def self.generate(home = nil)
-        home ? in_slot(home) { SecureRandom.urlsafe_base64(27) } : SecureRandom.urlsafe_base64(27)
+      # Generates an id with more than 192 random bits, in the same cluster slot as +slot_key+ if that is given.
+      def self.generate(slot_key = nil)
+        return SecureRandom.urlsafe_base64(27) unless slot_key
+
+        in_slot(slot_key) { SecureRandom.urlsafe_base64(27) }
       end
 
-      # Derives an id from +parts+, in the cluster slot of +home+. Without +secret+, it looks like a generated one.
-      def self.derive(secret, parts, home)
-        in_slot(home) do |attempt|
+      # Derives an id from +parts+, in the cluster slot of +slot_key+. Without +secret+, it looks like a generated one.
+      def self.derive(secret, parts, slot_key)
+        in_slot(slot_key) do |attempt|
           message = ["cloakroom session id", attempt, *parts].map { |part| part.to_s.b.dump }.join(" ")
           [OpenSSL::HMAC.digest("SHA256", secret, message)[0, 27]].pack("m0").tr("+/", "-_")
         end
       end
 
-      # Yields 0, 1 and so on, until a suffix can put the block's result in the cluster slot of +home+. Returns that id.
-      def self.in_slot(home)
-        wanted = slot(home)
+      # Returns an id in the cluster slot of +slot_key+, made of the block's result and a suffix. Not every result has a
+      # suffix that fits, so the block is called with 0, 1 and so on until one has.
+      def self.in_slot(slot_key)
+        wanted = slot(slot_key)
         0.step do |attempt|
           id = yield attempt
           suffix = SUFFIXES[slot("#{id}\0\0") ^ wanted]

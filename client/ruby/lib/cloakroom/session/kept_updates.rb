@@ -2,25 +2,34 @@
 
 module Cloakroom
   module Session
-    # Keeps a Record's writes from undoing what SESSION.UPDATE has changed since the request read the session.
+    # The methods of Record that uphold the rule "an update of all sessions stays".
     #
-    # Each write passes the version +seen+, and the server leaves out the fields that were updated after it. A request
-    # that needs their names asks for them, which advances +seen+. From then on, it leaves those fields out itself.
+    # A request reads a role, update_all_devices takes it away, and the request then writes the role back. To prevent
+    # that, each write passes the version +seen+ that the request has read, and the server skips the fields that
+    # SESSION.UPDATE has changed since. A request that needs the names of those fields asks for them, which advances
+    # +seen+. From then on, it leaves them out itself.
     module KeptUpdates
       attr_accessor :seen
 
-      # Returns the names of the updated fields. +own+ names those that the request has updated, and so may write again.
+      # Returns the names of the updated fields. +own+ names those that this request has updated, and so may write
+      # again.
       def learn_updates(own = [])
-        reply = @connection.seen.use { |supported| peek("SEEN", @seen) if supported }
-        @seen = reply["version"] if reply
-        names = @updated.to_a | (reply ? reply["updated"].map { |name| Client.text(name) } : [])
+        reply = compat.if_seen_supported { peek("SEEN", @seen) }
+        names = @updated.to_a
+        if reply
+          @seen = reply["version"]
+          names |= reply["updated"].map { |name| Client.text(name) }
+        end
         @updated = (names - own).reject { |name| name == Lifetime::FIELD || @client.users.key?(name) }
       end
 
       # Returns +changes+ without the fields that are known to be updated.
-      def writable(changes) = @updated ? changes.except(*@updated) : changes
+      def without_updated(changes) = @updated ? changes.except(*@updated) : changes
 
-      def forget_updates = @seen = @updated = nil
+      def forget_updates
+        @seen = nil
+        @updated = nil
+      end
 
       protected
 
@@ -28,10 +37,8 @@ module Cloakroom
 
       private
 
-      # Yields the arguments of a write, with SEEN if the server has that option.
-      def keeping_updates(words)
-        @connection.seen.use { |supported| yield supported && @seen ? words + ["SEEN", @seen.to_s] : words }
-      end
+      # Yields the arguments of a write, with the option SEEN.
+      def keeping_updates(args, &block) = compat.with_seen(args, @seen, &block)
     end
   end
 end

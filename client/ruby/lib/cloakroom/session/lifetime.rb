@@ -4,12 +4,12 @@ module Cloakroom
   module Session
     # Tracks the session cookie's lifetime, and decides when to resend the cookie.
     #
-    # Rack resends a persistent cookie with every response, so a slow response can restore a replaced token. This store
-    # keeps the next resend time in a field, and only the request that advances it sends the cookie. The field also
-    # holds any custom lifetime, as for "remember me". A lifetime of 0 lasts until the browser closes.
+    # Rack resends a persistent cookie with every response, so a slow response can restore a replaced id. This store
+    # keeps the next resend time in a field, and only the request that advances it sends the cookie, by the rule "a late
+    # response keeps the newer cookie". A lifetime of 0 lasts until the browser closes.
     #
-    # The field holds the resend time in Unix seconds, optionally followed by a space and the custom lifetime. The Grace
-    # class stores replaced session ids in the same field.
+    # The field has the resend time in Unix seconds. A space and a custom lifetime may follow, as for "remember me".
+    # Grace stores replaced session ids in the same field.
     class Lifetime
       FIELD = "cloakroom.cookie"
       LONGEST = 315_360_000
@@ -20,41 +20,40 @@ module Cloakroom
       # Computes a cookie's expiry from the later of the real and the mocked clock, since a test may use either.
       def self.cookie_end(seconds) = [Time.now, Time.at(real_time)].max + seconds
 
+      # The lifetime in Rack's session options.
       def self.of(options)
-        (options[:max_age] || options[:expire_after])&.to_i&.clamp(1, LONGEST) || 0
+        seconds = options[:max_age] || options[:expire_after]
+        seconds.nil? ? 0 : seconds.to_i.clamp(1, LONGEST)
       end
 
       def initialize(default, field = nil)
         @default = default
-        @due, chosen = field&.split
-        @chosen = chosen&.to_i
+        @resend_at, custom = field&.split
+        @custom = custom&.to_i
       end
 
-      def seconds
-        (@chosen || @default).nonzero?
-      end
+      # The cookie's lifetime, or nil if it ends with the browser.
+      def seconds = (@custom || @default).nonzero?
 
-      def short? = (@chosen || @default) < @default
+      def shortened? = (@custom || @default) < @default
 
-      # Sets a custom lifetime, and returns whether it differs from the current one.
+      # Sets the lifetime, unless +wanted+ is nil. Returns whether it has changed.
       def choose(wanted)
-        return false if wanted.nil? || wanted == (@chosen || @default)
+        return false if wanted.nil? || wanted == (@custom || @default)
 
-        @chosen = (wanted unless wanted == @default)
+        @custom = wanted == @default ? nil : wanted
         true
       end
 
-      def due?
-        seconds && Time.now.to_i >= @due.to_i
-      end
+      def resend_due? = !seconds.nil? && Time.now.to_i >= @resend_at.to_i
 
-      # Returns the lifetime field for a cookie that is sent now. The next resend is scheduled after +grace+, because
-      # until then requests may still use the old session id.
-      def stamp(grace = 0)
-        return {} unless seconds || @chosen || grace.positive?
+      # Schedules the next resend for a cookie that is sent now, and returns the lifetime field as a Hash. The next
+      # resend comes after +grace+, because until then requests may still use the old id.
+      def next_field(grace = 0)
+        return {} unless seconds || @custom || grace.positive?
 
-        @due = Time.now.to_i + [seconds.to_i / 20, grace.ceil + 1].max
-        { FIELD => [@due, *@chosen].join(" ") }
+        @resend_at = Time.now.to_i + [seconds.to_i / 20, grace.ceil + 1].max
+        { FIELD => [@resend_at, *@custom].join(" ") }
       end
     end
   end

@@ -10,8 +10,10 @@ module Cloakroom
         @client = client
       end
 
-      def call(*words)
-        @once ? @client.call_once(*words) : @client.call(*words)
+      def call(*args)
+        return @client.call_once(*args) if @once
+
+        @client.call(*args)
       rescue ::RedisClient::CommandError => e
         raise Redis::CommandError, e.message
       rescue ::RedisClient::ConnectionError => e

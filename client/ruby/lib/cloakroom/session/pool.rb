@@ -16,10 +16,24 @@ module Cloakroom
       end
 
       def with
-        redis = @lock.synchronize { @idle.pop } || @connect.call
+        redis = take
         yield redis
       ensure
-        redis.close if redis && !@lock.synchronize { @idle.push(redis) if @idle.size < IDLE_MAX }
+        give_back(redis) if redis
+      end
+
+      private
+
+      def take
+        idle = @lock.synchronize { @idle.pop }
+        return idle if idle
+
+        @connect.call
+      end
+
+      def give_back(redis)
+        is_kept = @lock.synchronize { @idle.push(redis) if @idle.size < IDLE_MAX }
+        redis.close unless is_kept
       end
     end
   end

@@ -10,42 +10,38 @@ module Cloakroom
       def initialize(connection, namespace)
         @connection = connection
         @namespace = namespace
-        @joined = Feature.new(/\AERR unknown option '(?:JOINED|NOREUSE)'/)
       end
 
       # Reads a session. Returns nil, or these binary strings: user, version, handle, number of metadata pairs, the
-      # pairs, and the fields' names and values. A server before version 0.4.0 gets no option but NOTOUCH.
+      # pairs, and the fields' names and values.
       def read(token, options = [])
-        @joined.use { |supported| supported ? read_joined(token, options) : read_named(token, options & %w[NOTOUCH]) }
+        @connection.compat.with_joined(@namespace, token, options) { read_joined(token, options) }
       end
 
       # The Revision of a user's session, or nil. This does not extend the session, and needs version 0.5.0.
       def by_handle(user, handle)
-        reply = @connection.call("SESSION.READ", @namespace, user, handle) or return
+        reply = @connection.call("SESSION.READ", @namespace, user, handle)
+        return unless reply
+
         version, fields = Client.pairs(reply).values_at("version", "fields")
         Revision.new(version, Client.pairs(fields).to_h { |name, bytes| [Client.text(name), bytes.b] })
       end
 
-      # Whether the server is too old for JOINED, and therefore also for NOREUSE and FOLLOW.
-      def older_server? = @joined.missing?
-
       private
 
+      # The server sends an array instead of one string if it finds no separator that the session does not contain.
       def read_joined(token, options)
         reply = @connection.call("SESSION.GET", token, "JOINED", *options, "NS", @namespace)
-        reply.is_a?(String) ? split(reply.force_encoding(Encoding::BINARY)) : reply&.map(&:b)
+        return reply&.map(&:b) unless reply.is_a?(String)
+
+        split(reply.force_encoding(Encoding::BINARY))
       end
 
-      # Splits a JOINED reply, whose first byte is the separator. A space needs a regexp, because String#split treats "
-      # " as any run of whitespace.
-      def split(joined) = joined.split(joined.start_with?(" ") ? / / : joined[0], -1).drop(1)
-
-      # Reads a session without JOINED, for servers before version 0.4.0.
-      def read_named(token, options)
-        reply = @connection.call("SESSION.GET", token, *options, "NS", @namespace) or return
-        *head, meta, fields = Client.pairs(reply).values_at("user", "version", "handle", "meta", "fields")
-        meta = meta.to_a.flatten
-        [*head, meta.size / 2, *meta, *fields.to_a.flatten].map { |element| element.to_s.b }
+      # Splits a JOINED reply, whose first byte is the separator. A space needs a regexp, because String#split treats a
+      # single space as any run of whitespace.
+      def split(joined)
+        separator = joined.start_with?(" ") ? / / : joined[0]
+        joined.split(separator, -1).drop(1)
       end
     end
   end

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative "invariant"
 require_relative "kept_updates"
 require_relative "record_rotations"
 require_relative "record_state"
@@ -9,8 +10,13 @@ require_relative "state"
 
 module Cloakroom
   module Session
-    # One request's copy of a stored session. +token+ is nil until the session is stored, and +user+ is nil if it is
-    # anonymous. +fields+ holds the data that is visible with that token.
+    # One request's copy of a stored session. This file reads it, and the included modules change it.
+    #
+    #   token         the id under which the request knows the session, or nil until it is stored
+    #   user          nil if the session is anonymous
+    #   handle        names the session in the user's device list, and stays the same when the id changes
+    #   fields        the data that are visible with +token+
+    #   private_meta  the store's own entries in the session's metadata
     class Record
       include KeptUpdates
       include RecordRotations
@@ -20,13 +26,13 @@ module Cloakroom
       NO_REUSE = %w[NOREUSE].freeze
       private_constant :NO_REUSE
 
-      attr_reader :token, :user, :handle, :notes
+      attr_reader :token, :user, :handle, :private_meta
       attr_accessor :fields
 
-      def self.find(client, token, from = nil) = new(client, token).reload(from)
+      def self.find(client, token, address = nil) = new(client, token).reload(address)
 
       # Creates an internal session, which no browser gets and which is exempt from the session limit.
-      def self.internal(client, user, *options)
+      def self.create_internal(client, user, *options)
         reply = client.connection.call("SESSION.CREATE", client.namespace, user, "MAX", 0, "EVICT", *options)
         new(client, Client.pairs(reply)["token"], user)
       end
@@ -37,12 +43,13 @@ module Cloakroom
       end
 
       # The arguments that set fields, and delete those whose value is nil.
-      def self.changing(changes)
+      def self.change_args(changes)
         values = changes.compact
-        words = counted("FIELDS", values)
-        return words if values.size == changes.size
+        args = counted("FIELDS", values)
+        return args if values.size == changes.size
 
-        ["DEL", changes.size - values.size, *(changes.keys - values.keys), *words]
+        deleted = changes.keys - values.keys
+        ["DEL", deleted.size, *deleted, *args]
       end
 
       def initialize(client, token = nil, user = nil)
@@ -51,84 +58,106 @@ module Cloakroom
         @token = token
         @user = user
         @fields = {}
-        @notes = {}
+        @private_meta = {}
         @revision = Revision::NONE
         @state = State::NEW
       end
 
+      def inspect = "#<#{self.class} #{handle}>"
+
+      # Returns a Record for a session that is not stored yet.
       def blank = Record.new(@client)
 
-      # Reads the session again, and records the client address +from+. Returns nil if it has ended, and raises Replaced
-      # if it has another token.
-      def reload(from = nil)
-        elements = read(from) or return
+      # Reads the session into this record, and tells the server the client's +address+. Returns nil if the session has
+      # ended, and raises Replaced if it has another id.
+      def reload(address = nil)
+        elements = read(address)
+        return unless elements
+
         revision = Revision.parse(elements)
-        old = revision.grace.state_of(id = viewer)
-        return if old == State::ENDED
+        id = snapshot_id
+        state = revision.grace.state_of(id) || State.of(revision.user)
+        return if state == State::ENDED
 
-        @state = old || State.of(revision.user)
-        @fields = revision.view(id)
+        @state = state
+        @fields = revision.fields_for(id)
         adopt(revision)
+        self
       end
 
-      # Fetches the session's latest revision. Raises Gone if the session has ended or was logged out.
-      def latest
-        revision = read(nil)&.then { |elements| Revision.parse(elements) }
-        raise Gone, "the session has ended" unless revision && [nil, revision.handle].include?(handle)
-
-        @state = State::SUPERSEDED if revision.grace.state_of(viewer)
-        learn_updates
-        revision
-      end
-
-      # Fetches the session's current state from the server, or returns nil.
+      # Reads the session into a new Record. Returns nil if the id is no longer valid.
       def current
         copy.reload
       rescue Replaced
         nil
       end
 
-      def held? = false
+      # Fetches the latest Revision, after a write has met a conflict. Raises Gone if the session has ended, or if its
+      # user was logged out, which gives it another handle.
+      def latest
+        elements = read
+        revision = Revision.parse(elements) if elements
+        is_same_login = revision && (handle.nil? || handle == revision.handle)
+        raise Gone, "the session has ended" unless is_same_login
 
-      # Lets a stream keep using a user's session after later renewals. An id that is already superseded may be stolen.
-      def hold = (extend(Held) if user && !held? && !superseded?)
+        @state = State::SUPERSEDED if revision.grace.state_of(snapshot_id)
+        learn_updates
+        revision
+      end
 
-      def inspect = "#<#{self.class} #{handle}>"
+      def socket_access? = false
 
-      def authenticated_within?(seconds) = peek("MAXAUTHAGE", seconds)&.fetch("reauth")&.zero?
+      # Lets a stream keep using a user's session after later renewals. A superseded id does not get that right, because
+      # it may be stolen.
+      def start_socket_access
+        extend(SocketAccess) if user && !socket_access? && !superseded?
+      end
+
+      def authenticated_within?(seconds)
+        details = peek("MAXAUTHAGE", seconds)
+        !details.nil? && details.fetch("reauth").zero?
+      end
 
       # Extends the absolute timeout if it would expire within +seconds+. Returns false if a preset does not let the
       # session live so long. Only the decision to ask the server depends on the clock of this machine.
-      def last_for(seconds)
-        enough = (seconds - [seconds / 20.0, 60].min) * 1000
-        return true if @deadline && @deadline >= (Lifetime.real_time * 1000) + enough
-        return true if !user && lifetime_ms >= enough # TOUCH would count as a new session's first read.
+      def fit_lifetime(seconds)
+        tolerance = [seconds / 20.0, 60].min
+        enough_ms = (seconds - tolerance) * 1000
+        return true if lasts_for?(enough_ms)
 
-        times = head
-        if times && times["deadline"] == times["abs"]
-          versioned(["ABS", age(times) + seconds]) { |words| call("SET", *words) }
-        end
-        call("TOUCH") >= enough
+        extend_absolute_timeout(seconds)
+        remaining_ms = call("TOUCH")
+        remaining_ms >= enough_ms
       end
 
-      def command(name, *words) = ["SESSION.#{name}", token, *words, "NS", @client.namespace]
+      def command(name, *args) = ["SESSION.#{name}", token, *args, "NS", @client.namespace]
 
       private
 
+      def compat = @connection.compat
+
       def copy = Record.new(@client, token)
 
-      def read(from) = @client.reader.read(token, from ? ["NOREUSE", "FROM", from] : NO_REUSE)
+      def call(*args) = @connection.call(*command(*args))
 
-      # Reads the session without its data, and without extending it. Returns nil if the token is invalid.
+      def read(address = nil) = @client.reader.read(token, address ? ["NOREUSE", "FROM", address] : NO_REUSE)
+
+      # Returns the session's times and other details, without its data. Returns nil if the session has ended.
+      def read_details(*options)
+        reply = call("GET", "NODATA", *options)
+        Client.pairs(reply) if reply
+      end
+
+      # Like #read_details, but neither extends the session nor counts as token reuse.
       def peek(*options)
-        options += NO_REUSE unless held? || @client.reader.older_server?
-        head("NOTOUCH", *options)
+        options += NO_REUSE unless socket_access? || compat.server_before_v04?
+        read_details("NOTOUCH", *options)
       rescue Gone
         nil
       end
 
-      # The session id used to look up values that were preserved from before an id renewal, or nil.
-      def viewer = token
+      # The id whose Grace snapshot this request sees if that id is superseded, or nil for the current data.
+      def snapshot_id = token
 
       def adopt(revision)
         @revision = revision
@@ -136,38 +165,39 @@ module Cloakroom
         @seen ||= @version
         @user = revision.user
         @handle = revision.handle
-        @notes = revision.notes
-        self
+        @private_meta = revision.private_meta
       end
 
-      # Returns the number of seconds between the session's login and its last use.
-      def age(times)
-        ((times["seen"] - times.values_at("created", "auth_at").max) / 1000.0).ceil
-      end
-
-      def stored(reply, user, fields)
+      # Takes over the reply to a command that has stored the session under a new id.
+      def adopt_reply(reply, user, fields)
         @token, @handle, @version, @deadline = reply.values_at("token", "handle", "version", "deadline")
         @seen ||= @version
         @user = user
-        @revision = Revision.new(@version, @fields = fields)
-        @state = State.of(user)
-        self
-      end
-
-      # Records the overwritten values, which the old id must keep seeing if the request renews the session later.
-      def written(fields, changes)
-        @earlier ||= {}
-        changes.each_key { |name| @earlier[name] = @fields[name] unless @earlier.key?(name) }
         @fields = fields
-        @deadline = nil
+        @revision = Revision.new(@version, fields)
+        @state = State.of(user)
       end
 
-      # The time from the session's last use to its deadline, or 0 if it has ended.
-      def lifetime_ms = head("NOTOUCH")&.then { |times| times["deadline"] - times["seen"] } || 0
+      # Whether the session is known to last long enough. An anonymous session is checked without TOUCH, which would
+      # count as its first read and so lift the policy's +anon-unread+.
+      def lasts_for?(milliseconds)
+        return true if @deadline && @deadline >= (Lifetime.real_time * 1000) + milliseconds
+        return false if user
 
-      def head(*options) = call("GET", "NODATA", *options)&.then { |reply| Client.pairs(reply) }
+        times = read_details("NOTOUCH")
+        lifetime_ms = times ? times["deadline"] - times["seen"] : 0
+        lifetime_ms >= milliseconds
+      end
 
-      def call(*words) = @connection.call(*command(*words))
+      # Moves the absolute timeout to +seconds+ from now, if it is what limits the session. ABS counts from the login.
+      def extend_absolute_timeout(seconds)
+        times = read_details
+        return unless times && times["deadline"] == times["abs"]
+
+        login_time = times.values_at("created", "auth_at").max
+        age = ((times["seen"] - login_time) / 1000.0).ceil
+        with_logout_check(["ABS", age + seconds]) { |args| call("SET", *args) }
+      end
     end
   end
 end

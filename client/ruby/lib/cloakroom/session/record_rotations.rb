@@ -2,51 +2,60 @@
 
 module Cloakroom
   module Session
-    # The methods that replace a stored session's id. Like those of RecordWrites, they send only the changed fields.
+    # The methods of Record that replace the session's id. Like those of RecordWrites, they send only the changed
+    # fields.
     module RecordRotations
-      # Replaces the session id, and invalidates all earlier ids immediately.
+      # The errors after which the rotation may have been stored, so that it is sent again as after a lost reply.
+      UNCONFIRMED = %w[UNCERTAIN NOREPLICAS].freeze
+      private_constant :UNCONFIRMED
+
+      # Replaces the id, and invalidates all earlier ids at once. A login passes +began+, as described in Login.
       def rotate(id, user, fields, *options, began: nil)
-        # An update also sets the field that holds the old ids' values and the lifetime, and SEEN must not keep that.
-        learn_updates if @revision.grace.views?
-        stored(versioned(options + without_grace(fields)) { |words| rotate_to(id, words, began) }, user, fields)
+        # While old ids have snapshots, update_all_devices also writes the lifetime field that contains them. SEEN would
+        # then make the server skip this rotation's change of that field, so the request catches up first.
+        learn_updates if @revision.grace.snapshots?
+        args = options + change_args_without_grace(fields)
+        reply = with_logout_check(args) { |all_args| rotate_to(id, all_args, began) }
+        adopt_reply(reply, user, fields)
+        self
       end
 
-      # Replaces the session id. For +seconds+, the old id still gives access to the data from before the renewal.
+      # Replaces the id. For +seconds+, the old id still gives access to the data from before the renewal.
       def renew(id, seconds, fields, *options)
-        write = guarded(changes(fields), seconds)
-        reply = write.run do |version, words|
-          rotate_to(id, ["GRACE", (seconds * 1000).ceil, "IFVER", version, *options, *words])
+        Invariant.check(seconds.positive?, "a renewal without a grace period is a rotation")
+        write = renewal_write(changes_for(fields), seconds)
+        reply = write.run do |version, args|
+          rotate_to(id, ["GRACE", (seconds * 1000).ceil, "IFVER", version, *options, *args])
         end
-        stored(reply, user, fields)
+        adopt_reply(reply, user, fields)
         @revision = write.result(@version)
       end
 
       private
 
-      # Returns the previous values of the keys that this request overwrote. Omits the keys that identify a logged-in
-      # user, so that a logout also applies to requests with the replaced session id.
-      def replaced_values
-        writable(@earlier.to_h).reject { |name, _| name == Lifetime::FIELD || @client.users.key?(name) }
-      end
-
-      def rotate_to(id, words, began = nil)
+      # Sends SESSION.ROTATE, and records what a failure means for the old id.
+      #
+      # A connection error gets here only after Connection#insist has given up. The new id is then unconfirmed, and the
+      # request fails without a cookie. If the server has not stored the rotation, the browser's old id still works. If
+      # it has, the browser has lost its session: the permitted difference "an unknown outcome can lose the session".
+      def rotate_to(id, args, began = nil)
         check_token
-        Client.pairs(keeping_updates(words) { |all| rotate_once(command("ROTATE", "TO", id, *all), began) })
+        reply = keeping_updates(args) { |all_args| send_rotation(command("ROTATE", "TO", id, *all_args), began) }
+        Client.pairs(reply)
       rescue Replaced
-        replaced
+        mark_replaced
         raise
       rescue Redis::BaseConnectionError
         @state = State::UNKNOWN
         raise
       end
 
-      # Rotates the token unless another request has done so. Without that check, a twin's rotation would look like a
-      # retry, which succeeds at any time and saves nothing.
-      def rotate_once(words, began)
-        @connection.no_reuse.use do |supported|
-          raise Gone, "the session has ended" unless supported || read(nil)
-
-          @connection.insist(*words, despite: %w[UNCERTAIN NOREPLICAS], began: began, first: ("NOREUSE" if supported))
+      # The server accepts a repeated rotation from the same old id to the same new id, and applies no changes for it.
+      # That makes the resend after a lost reply safe. But a duplicate login sends the same two ids, and must not lose
+      # its changes that way. So only the first attempt has NOREUSE, which fails if the old id is replaced already.
+      def send_rotation(args, began)
+        compat.with_no_reuse(read_session: -> { read }) do |no_reuse|
+          @connection.insist(*args, despite: UNCONFIRMED, began: began, first_attempt_option: no_reuse)
         end
       end
     end

@@ -2,74 +2,99 @@
 
 module Cloakroom
   module Session
-    # Tracks what other requests have done to a Record's token, and reaches the session by handle once that is invalid.
+    # The methods of Record that track what other requests have done to its id. Once the id is invalid, they reach the
+    # session by its handle.
     module RecordState
       attr_accessor :state
 
       def superseded? = @state == State::SUPERSEDED
 
-      def lost? = State.lost?(@state)
+      # Whether the id is invalid, or may be after a lost reply.
+      def id_unusable? = State.id_unusable?(@state)
 
+      # Asks the server whether the id still opens the session.
       def live? = !current.nil?
 
-      # Whether the user still has this session, under any token.
-      def device? = user && handle && @client.device?(user, handle)
+      # Asks the server whether the user still has this session, under any id.
+      def device_exists?
+        return false unless user && handle
 
-      # Whether the session lives on although no rotation has replaced its token, as after SESSION.RESUME.
-      def resumed_elsewhere? = !@replaced && !@client.reader.older_server? && device?
+        @client.device?(user, handle)
+      end
 
-      # Notes that the session has another token. Only a login or a logout can still reach it.
-      def replaced(handle = @handle)
+      # Whether the session lives on although no rotation has replaced its id, as after SESSION.RESUME. Call this once
+      # the id is known to be invalid.
+      def resumed_elsewhere?
+        return false if @replaced || compat.server_before_v04?
+
+        device_exists?
+      end
+
+      # Records that the session has another id. Only a login or a logout can still reach it.
+      def mark_replaced(handle = @handle)
         @handle = handle
         @state = State::ENDED
         @replaced = true
-        self
       end
 
-      # Like Record#current, but also updates the state. Returns nil if the user has logged out.
+      # Like Record#current, but also updates this record's state. Returns nil if the session has another user by now.
       def recheck
-        return if token.nil? || lost?
+        return if token.nil? || id_unusable?
 
         found = copy.reload
-        found = nil if found&.user != user
+        found = nil if found && found.user != user
         @state = found ? found.state : State::ENDED
         found
       rescue Replaced
-        replaced
+        mark_replaced
         nil
       end
 
-      # Like Record#reload, but keeps the updates that the request has not seen. Does nothing if the token is invalid.
+      # Like Record#reload, but keeps the updates that the request has not seen. Does nothing if the id is invalid.
       def reread
-        found = reload unless lost?
+        return if id_unusable?
+
+        found = reload
         learn_updates if found
       rescue Replaced
-        replaced
+        mark_replaced
       end
 
-      # Raises Gone if a socket's id has outlasted its grace period. The server checks that for any other request.
+      # Does nothing, because the server checks the grace period of an ordinary request. SocketAccess overrides it.
       def check_grace = nil
 
-      # Ends the session, by handle if its token has been replaced. Returns whether it was live.
+      # Ends the session, and returns whether it was live. If another request has replaced the id, a user's session is
+      # still found by its handle, by the rule "a logout ends all ids".
       def destroy
-        has_handle = user && handle
-        ended = destroy_by_token unless @replaced && has_handle
-        ended || (has_handle ? @client.log_out_handles(user, [handle]).positive? : false)
+        return destroy_by_token unless user && handle
+        return destroy_by_handle if @replaced
+
+        was_live = destroy_by_token
+        return true if was_live
+
+        destroy_by_handle
       end
 
-      # The stored fields, even if the token is invalid. Returns nil if the session has ended, or without SESSION.READ.
+      # The stored fields, even if the id is invalid. Returns nil if the session has ended, or without SESSION.READ.
       def fields_by_handle
         @client.reader.by_handle(user, handle)&.fields
       rescue Redis::CommandError => e
-        raise unless Connection::UNAVAILABLE.match?(e.message)
+        raise unless Connection.command_unavailable?(e)
+
+        nil
       end
 
       private
 
-      # With FOLLOW, a replaced token does not count as reuse.
-      def destroy_by_token = @connection.insist(*command("DESTROY", *("FOLLOW" if @replaced && !held?))).positive?
+      # With FOLLOW, a replaced id does not count as token reuse. SocketAccess#command adds that option itself.
+      def destroy_by_token
+        options = @replaced && !socket_access? ? ["FOLLOW"] : []
+        @connection.insist(*command("DESTROY", *options)).positive?
+      end
 
-      # Raises Gone instead of sending a token that is known to be invalid, which could count as reuse.
+      def destroy_by_handle = @client.log_out_handles(user, [handle]).positive?
+
+      # Raises Gone instead of sending an id that is known to be invalid, which could count as token reuse.
       def check_token
         raise Replaced, "the session has another id" if @replaced
 

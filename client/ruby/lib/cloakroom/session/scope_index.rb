@@ -12,21 +12,23 @@ module Cloakroom
     # user name, so it expires by itself and needs no ACL key permissions. Stale or duplicate entries do no harm,
     # because each lookup also checks the session's metadata.
     class ScopeIndex
-      NOTE = "cloakroom.scopes"
+      META_KEY = "cloakroom.scopes"
 
+      # The value of META_KEY in a session whose secondary users are +users+.
       def self.dump(users) = users.map { |user| user.b.dump }.sort!.join("\n")
 
-      def self.names?(note, user) = note.to_s.split("\n").include?(user.to_s.b.dump)
+      def self.names?(value, user) = value.to_s.split("\n").include?(user.to_s.b.dump)
 
       def initialize(client)
         @client = client
       end
 
-      # Adds an index entry from each of +users+ to +owner+, for as long as the +terms+ of the session demand.
-      def add(users, owner, terms)
+      # Adds an index entry from each of +users+ to +owner+, for as long as the +settings+ of the session demand.
+      def add(users, owner, settings)
         users.each do |user|
           name = Client.reserved("scope", user)
-          terms.cover_index(Record.internal(@client, name, "IDLE", Lifetime::LONGEST, "META", 1, "owner", owner))
+          entry = Record.create_internal(@client, name, "IDLE", Lifetime::LONGEST, "META", 1, "owner", owner)
+          settings.fit_index_entry(entry)
         end
       end
 
@@ -34,7 +36,7 @@ module Cloakroom
       def find(user)
         owners = @client.meta_by_handle(Client.reserved("scope", user)).values.map { |meta| meta["owner"] }.uniq
         owners.filter_map do |owner|
-          handles = @client.meta_by_handle(owner).select { |_, meta| ScopeIndex.names?(meta[NOTE], user) }.keys
+          handles = @client.meta_by_handle(owner).select { |_, meta| ScopeIndex.names?(meta[META_KEY], user) }.keys
           [owner, handles] if handles.any?
         end
       end

@@ -2,172 +2,231 @@
 
 module Cloakroom
   module Session
-    # Performs the Core's writes. It holds the request's session record, and tracks which token the browser has.
+    # Performs the writes that Core has decided on. It owns the request's Record, which a login or logout may exchange
+    # for another one, and the SessionSettings that go with it.
+    #
+    # In all methods, +wanted+ is the complete set of fields that the application wants the session to have.
     class Storage
-      attr_reader :record, :origin
-      attr_accessor :terms
+      attr_reader :record, :request_cookie
+      attr_accessor :settings
 
-      def initialize(config, record, origin)
+      def initialize(config, record, request_cookie)
         @config = config
-        @origin = origin
-        @handover = Handover.new(config, origin, record)
-        start(record)
+        @request_cookie = request_cookie
+        @delivery = CookieDelivery.new(config, request_cookie, record)
+        switch_to(record)
       end
 
       # The session's fields, without the store's own.
       def fields = record.fields.except(Lifetime::FIELD)
 
-      # The baseline fields for detecting the request's changes. After a reset, these are the fields from before it.
-      def baseline = parked? ? @before_reset : record.fields
+      # The fields with which the request's data are compared. After a reset, these are the fields from before it.
+      def baseline = was_reset? ? @fields_before_reset : record.fields
+
+      # Whether the session has an id that the browser has not been sent yet.
+      def undelivered? = @delivery.undelivered?(record)
+
+      def was_reset? = !@id_after_reset.nil? && @id_after_reset == record.token
 
       # Applies the changes of update_all_devices to the request's copy of the session, so they are not saved again.
-      def updated(update)
-        parked? ? @before_reset = update.apply(baseline) : record.fields = update.apply(baseline)
+      def apply_update(update)
+        if was_reset?
+          @fields_before_reset = update.apply(baseline)
+        else
+          record.fields = update.apply(baseline)
+        end
         record.learn_updates(update.keys)
       end
 
-      def undelivered? = @handover.undelivered?(record)
-
-      def parked? = !@parked.nil? && @parked == record.token
-
-      # Rereads the session, and returns whether it was refreshed. If the session now has another id, keeps the old
-      # record so that a logout still works, and raises Gone if +insist+ is true.
-      def refresh(insist:)
-        return false if record.token.nil? || parked?
+      # Reads the session again, and returns one of:
+      #   :refreshed    the request now has the session's current state, which may be that it has ended
+      #   :skipped      there is no stored session to read
+      #   :id_replaced  the session lives on under another id; the old record stays, so that a logout still works
+      def refresh
+        return :skipped if record.token.nil? || was_reset?
 
         found = record.current
-        return insist && raise(Gone, "the session has another id") if !found && record.device?
+        return :id_replaced if found.nil? && record.device_exists?
 
-        start(found)
+        switch_to(found)
         record.state = State::ENDED unless found
-        true
+        :refreshed
       end
 
-      # Stores a new anonymous session.
+      # Stores a new anonymous session. A late request may not, by the rule "a replaced id starts no session".
       def create(id, wanted)
-        raise Gone, "the browser has a newer session id" if origin.outdated?
+        Invariant.check(record.token.nil?, "only a request without a session creates one")
+        raise Gone, "the browser has a newer session id" if request_cookie.cookie_was_replaced?
 
-        @record = record.blank.create(id, nil, terms.stamped(wanted), *terms.options_for_new_id(nil))
-        terms.cover(record)
+        @record = record.blank.create(id, nil, settings.with_lifetime_field(wanted), *settings.options_for_new_id(nil))
+        settings.fit_lifetime(record)
       end
 
-      def update(wanted)
+      # Sends the changed keys, if there are any, by the rule "saves merge".
+      def merge(wanted)
         stored = record.fields
-        stamp = stored[Lifetime::FIELD]
-        wanted = wanted.merge(Lifetime::FIELD => stamp) if stamp
+        lifetime_field = stored[Lifetime::FIELD]
+        wanted = wanted.merge(Lifetime::FIELD => lifetime_field) if lifetime_field
         record.update(wanted) if wanted != stored
       end
 
-      # Saves the fields, timeouts and metadata. Returns false if the lifetime field has changed meanwhile, because
-      # another request may then have replaced the token.
-      def prolong(wanted)
-        record.update(terms.stamped(wanted), *terms.options(record.user)) && !record.superseded?
+      # Sends the changed keys, the timeouts and the metadata. Returns false if another request may have replaced the
+      # id.
+      def merge_with_settings(wanted)
+        undisturbed = record.update(settings.with_lifetime_field(wanted), *settings.options(record.user))
+        undisturbed && !record.superseded?
       end
 
-      # Renews the session id. If renewals race, one wins, and the others save their changes without getting the new id.
+      # Gives the session a new id. The old one works for +grace+ more seconds.
       def renew(id, wanted, grace)
-        @config.forget(record.token)
-        change = [terms.stamped(wanted, grace), *terms.options_for_new_id(record.user)]
-        grace.positive? ? record.renew(id, grace, *change) : record.rotate(id, record.user, *change, "GRACE", 0)
-      rescue Gone
-        grace.positive? ? record.update(*change, grace: grace) : raise
+        Invariant.check(record.token, "only a stored session is renewed")
+        @config.delete_old_key(record.token)
+        fields = settings.with_lifetime_field(wanted, grace)
+        options = settings.options_for_new_id(record.user)
+        if grace.positive?
+          renew_with_grace(id, grace, fields, options)
+        else
+          record.rotate(id, record.user, fields, *options, "GRACE", 0)
+        end
       end
 
       def log_in(id, wanted, login)
-        @config.forget(record.token)
-        writer = LoginWriter.new(origin, record, terms, login)
-        in_place = record.token && [nil, login.user].include?(record.user)
-        logged_in(in_place ? writer.promote(id, wanted) : writer.copy(id, wanted))
+        @config.delete_old_key(record.token)
+        result = LoginWriter.new(request_cookie, record, settings, login).log_in(id, wanted)
+        adopt_login(result)
       end
 
-      def log_in_copy(id, wanted, login)
-        fresh = terms.after_login(anonymous: !record.user)
-        result = LoginWriter.new(origin, record, fresh, login).copy(id, wanted)
-        @terms = fresh
-        logged_in(result)
+      # Stores a login before the commit. The browser's session and its settings stay valid in case the request fails.
+      def log_in_early(id, wanted, login)
+        login_settings = settings.after_login(anonymous: !record.user)
+        result = LoginWriter.new(request_cookie, record, login_settings, login).log_in_without_rotating(id, wanted)
+        @settings = login_settings
+        adopt_login(result)
       end
 
-      # Goes on with a session that a "remember me" cookie has resumed. Other tabs may have got the same token.
-      def resume(found)
-        parked? ? destroy : @handover.replace(record)
-        start(found)
-        @handover.shared(found)
-        origin.resumed(found.token)
-        terms.resend_notes # This makes the commit write, and so notice if another tab has replaced the token.
-        terms.cover(found) unless found.lost?
-      end
-
-      def remember(...)
-        terms.remember(...)
-        record.update(record.fields, *terms.options(record.user))
-        terms.cover(record)
-      end
-
-      def log_out(keys, partly:)
-        end_predecessors
-        return update(fields.except(*keys)) if partly
-
-        @terms = terms.after_logout
-        record.log_out(terms.stamped(fields.except(*keys)), *terms.options(nil))
-      end
-
-      # Resets the session by moving it to an id that no browser knows. The request sees empty data. The server keeps
-      # the fields until the commit, so that concurrent changes survive if the request restores its old values. If the
-      # id is replaced already, the session may be a twin's, so it ends only if the request does not log in.
-      def park
-        end_predecessors
-        @before_reset = baseline
-        begin
-          record.rotate(Ids.generate(record.token), record.user, record.fields, "GRACE", 0)
-        rescue Replaced
-          origin.recheck
+      # Continues with a session that a remember cookie has resumed.
+      #
+      # Tabs that resume a device together get the same id. So this request must not end the session if it fails, and
+      # its commit always writes, in order to notice if another tab has replaced the id meanwhile.
+      def resume_device(found)
+        Invariant.check(record.user.nil?, "only a request without a user resumes a device")
+        if was_reset?
+          log_out
+        else
+          @delivery.end_on_delivery(record)
         end
-        @parked = record.token
+        switch_to(found)
+        @delivery.mark_delivered(found)
+        request_cookie.use_resumed_id(found.token)
+        settings.resend_meta
+        settings.fit_lifetime(found) unless found.id_unusable?
+      end
+
+      def store_link(link_meta)
+        Invariant.check(record.user, "only a user's session has linked cookies")
+        settings[LinkMeta::KEY] = link_meta
+        record.update(record.fields, *settings.options(record.user))
+        settings.fit_lifetime(record)
+      end
+
+      # Ends the login and deletes +keys+, but keeps the id and the other data.
+      def remove_user(keys)
+        end_earlier_sessions
+        @settings = settings.after_logout
+        record.remove_user(settings.with_lifetime_field(fields.except(*keys)), *settings.options(nil))
+      end
+
+      def remove_scope(keys)
+        end_earlier_sessions
+        merge(fields.except(*keys))
+      end
+
+      # Moves the session to an id that no browser knows, and shows the request empty data. The server keeps the fields
+      # until the commit, so that concurrent changes survive if the request puts its old values back.
+      def reset
+        end_earlier_sessions
+        @fields_before_reset = baseline
+        move_to_unknown_id
+        @id_after_reset = record.token
         record.fields = {}
       end
 
-      # Prepares the first write after a session reset, so that it also deletes keys that other requests added. Those
-      # keys are kept if the request restored all of its data without logging in, which only renews the id.
-      def unpark(wanted, login)
+      # Prepares the first write after a reset, so that it also deletes the keys that other requests have added. A
+      # request that has put all of its data back without logging in only wants a new id, so those keys then stay.
+      def continue_after_reset(wanted, login)
+        Invariant.check(was_reset?, "only a session that was reset is continued")
         drops_keys = login || baseline.except(Lifetime::FIELD, *wanted.keys).any?
         record.reread if drops_keys
         record.fields = record.fields.merge(baseline)
       end
 
-      def destroy
-        @handover.end_predecessors
-        missed = record.token ? !@handover.finish(record) : record.lost?
-        origin.recheck if missed
-        start(nil)
-        record.state = State::ENDED if missed
+      # Ends the session, by the rule "a logout ends all ids".
+      #
+      # If there was nothing left to end, another request may have logged the browser in meanwhile. This request is then
+      # late, and must not start a session whose cookie would replace the new one.
+      def log_out
+        @delivery.end_previous_sessions
+        had_ended = end_current_session == :had_ended
+        request_cookie.check_if_replaced if had_ended
+        switch_to(nil)
+        record.state = State::ENDED if had_ended
       end
 
-      # Finishes the session just before the response is sent. Returns whether the browser needs a new cookie.
-      def deliver = @handover.deliver(record)
+      # Finishes the session just before the response is sent. Returns whether the browser needs a cookie with a new id.
+      def deliver = @delivery.deliver(record)
 
       # Ends the session if it was reset, or if no browser will get its id.
       def close
-        start(@handover.undo(record)) if parked? || undelivered?
+        return unless was_reset? || undelivered?
+
+        browser_session = @delivery.undo(record)
+        switch_to(browser_session)
       end
 
       private
 
-      def start(found)
+      # Makes +found+ the request's session. With nil, the request has no stored session.
+      def switch_to(found)
         @record = found || Record.new(@config.client)
         lifetime = Lifetime.new(@config.lifetime, record.fields[Lifetime::FIELD])
-        @terms = Terms.new(@config, origin.browser, lifetime, notes: record.notes)
+        @settings = SessionSettings.new(@config, request_cookie.browser, lifetime, private_meta: record.private_meta)
       end
 
-      def logged_in(result)
-        @handover.replace(record) if result.replaces
+      def adopt_login(result)
+        @delivery.end_on_delivery(record) if result.ends_previous
         @record = result.record
-        @handover.logged_in(record, joined: result.way == :joined)
-        terms.cover(record)
+        @delivery.record_login(result)
+        settings.fit_lifetime(record)
       end
 
-      def end_predecessors
-        @handover.end_predecessors
-        @config.forget(record.token)
+      # If two requests renew the same id, the server refuses the second. That one still saves its changes, but gets no
+      # new id, by the rule "a superseded request can finish". If the session has ended, that save raises Gone too.
+      def renew_with_grace(id, grace, fields, options)
+        record.renew(id, grace, fields, *options)
+      rescue Gone
+        record.update(fields, *options, grace: grace)
+      end
+
+      # If the id is replaced already, a duplicate login may own the session by now. It is left alone here, and ends
+      # with the request unless this request logs in too.
+      def move_to_unknown_id
+        record.rotate(Ids.generate(record.token), record.user, record.fields, "GRACE", 0)
+      rescue Replaced
+        request_cookie.check_if_replaced
+      end
+
+      # Returns :ended, :had_ended if something else has ended the session first, or :none if there never was one.
+      def end_current_session
+        return record.id_unusable? ? :had_ended : :none unless record.token
+
+        was_live = @delivery.end_session(record)
+        was_live ? :ended : :had_ended
+      end
+
+      # Ends what could bring a login back: the sessions that this request has replaced, and a key of redis-rack.
+      def end_earlier_sessions
+        @delivery.end_previous_sessions
+        @config.delete_old_key(record.token)
       end
     end
   end

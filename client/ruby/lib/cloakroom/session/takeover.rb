@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative "compat/older_workers"
+
 module Cloakroom
   module Session
     # Migrates the sessions that redis-rack and redis-actionpack stored as plain Redis keys.
@@ -42,42 +44,58 @@ module Cloakroom
       def move(token, browser, &block)
         return unless ID.match?(token)
 
-        found = nil
-        completed = unless_refused(browser) { found = import(token, &block) }
+        outcome = try_import(token, browser, &block)
         record = Record.find(@client, token)
-        forget(token) if !completed || (found && !(record && @keep))
+        keeps_old_key = @keep && record
+        delete_old_key(token) if outcome == :refused || (outcome == :imported && !keeps_old_key)
         record
       end
 
-      def forget(token)
+      def delete_old_key(token)
         keys(token).each { |key| @connection.call("DEL", key) } if ID.match?(token)
       end
 
       private
 
-      # Runs a migration, and returns false if the session cannot migrate. The browser then starts a new session.
-      def unless_refused(browser)
-        yield
-        true
+      # Like #import, but returns :refused if the session cannot migrate. The browser then starts a new session.
+      def try_import(token, browser, &block)
+        import(token, &block)
       rescue Redis::CommandError, Unreadable, *DATA_ERRORS => e
-        return false if e.message.start_with?("NOSESSION") # The old session was logged out, so its id has a tombstone.
+        # The old session was logged out, so its id has a tombstone.
+        return :refused if e.message.start_with?("NOSESSION")
         raise if e.is_a?(Redis::CommandError) && !e.message.start_with?(*REFUSALS)
 
         reason = DATA_ERRORS.any? { |type| e.is_a?(type) } ? "reading it raises #{e.class}" : e.message
         browser.warn("an old session cannot migrate: #{reason}")
-        false
+        :refused
       end
 
-      # Imports the session that redis-rack stored for +token+, and returns the name of its Redis key if that exists.
+      # Imports the session that redis-rack stored for +token+, unless that has happened before. Returns :imported, or
+      # :not_found if there is no such Redis key.
       def import(token)
-        key, value = keys(token).lazy.map { |name| [name, @connection.call("GET", name)] }.find(&:last)
-        return key if key.nil? || marked?(token)
+        key, value = read_old_key(token)
+        return :not_found unless key
+        return :imported if migrated?(token)
 
         ttl = @connection.call("TTL", key)
-        user, *options = yield(Takeover.converting { @serializer.load(value.b) }, ttl)
-        user ? store_login(token, user, options) : store_anonymous(token, options)
-        mark(token, ttl) if @keep
-        key
+        data = Takeover.converting { @serializer.load(value.b) }
+        user, options = yield(data, ttl)
+        if user
+          store_login(token, user, options)
+        else
+          store_anonymous(token, options)
+        end
+        store_marker(token, ttl) if @keep
+        :imported
+      end
+
+      # Returns the name and value of the session's Redis key, or nil.
+      def read_old_key(token)
+        keys(token).each do |key|
+          value = @connection.call("GET", key)
+          return [key, value] if value
+        end
+        nil
       end
 
       def store_login(token, user, options)
@@ -89,25 +107,25 @@ module Cloakroom
       # A session that looks anonymous may contain an undetected login. Migrate it with SESSION.SAVE, the only command
       # that rejects such a session after SESSION.REVOKEALL.
       def store_anonymous(token, options)
-        @connection.call("SESSION.SAVE", @client.namespace, token, "NX", *options, "AUTHAT", @auth_at)
-      rescue Redis::CommandError => e
-        # Servers before 0.4.0 lack SESSION.SAVE.
-        e.message.start_with?("ERR", "NOPERM") ? put(token, nil, *options) : raise
+        @connection.compat.with_put_fallback(@client.namespace, token, options) do
+          @connection.call("SESSION.SAVE", @client.namespace, token, "NX", *options, "AUTHAT", @auth_at)
+        end
       end
 
       def put(token, user, *options) = @connection.call("SESSION.PUT", @client.namespace, token, user, "NX", *options)
 
-      # Records that a session has migrated. It writes two markers: a plain key, which older versions of this gem check,
-      # and an empty session, which survives FLUSHDB.
-      def mark(token, ttl)
+      # Records that a session has migrated. The marker is an empty session, which survives FLUSHDB.
+      def store_marker(token, ttl)
         seconds = ttl == -1 ? Lifetime::LONGEST : [ttl + MARGIN, Lifetime::LONGEST].min
-        @connection.call("SET", mark_key(token), 1, "EX", seconds)
-        put(mark_id(token), nil, "IDLE", seconds, "ABS", seconds)
+        Compat::PlainMigrationMarker.write(@connection, keys(token).first, seconds)
+        put(marker_id(token), nil, "IDLE", seconds, "ABS", seconds)
       end
 
-      def marked?(token)
-        @connection.call("GET", mark_key(token)) ||
-          @connection.call("SESSION.GET", mark_id(token), "NODATA", "NS", @client.namespace)
+      def migrated?(token)
+        return true if Compat::PlainMigrationMarker.exists?(@connection, keys(token).first)
+
+        marker = @connection.call("SESSION.GET", marker_id(token), "NODATA", "NS", @client.namespace)
+        !marker.nil?
       end
 
       # Returns the possible Redis keys of an old session. Before version 2.1, redis-rack did not hash the id.
@@ -115,10 +133,8 @@ module Cloakroom
         [Rack::Session::SessionId.new(token).private_id, token].map { |id| [*@prefix, id].join(":") }
       end
 
-      def mark_key(token) = "#{keys(token).first}:moved"
-
       # The id of a migration marker. No cookie can match it, because valid session ids have no colon.
-      def mark_id(token) = "moved:#{@client.namespace}:#{Digest::SHA256.hexdigest(token)}"
+      def marker_id(token) = "moved:#{@client.namespace}:#{Digest::SHA256.hexdigest(token)}"
     end
   end
 end

@@ -24,11 +24,14 @@ module Cloakroom
         shared = shared_sessions
         devices = [user].product(@client.meta_by_handle(user).keys) + shared
         check_sessions(devices)
-        store_in_all(shared).tap { devices.each { |device| show_to_old_ids(*device) } }
+        count = store_in_all(shared)
+        devices.each { |owner, handle| reveal_to_replaced_ids(owner, handle) }
+        count
       rescue Redis::CommandError => e
         raise e.exception([e.message, *advice(e.message)].join(". ")), cause: nil
       end
 
+      # The keys that the update sets or removes.
       def keys = @fields.keys + @removed
 
       def apply(fields) = fields.except(*@removed).merge(@fields)
@@ -54,11 +57,11 @@ module Cloakroom
 
         refuse(keys & [Lifetime::FIELD], "it belongs to the store")
         refuse(@fields.keys & @removed, "it is both set and removed")
-        refuse(keys.select { |key| @users.key?(key) || names?(values.slice(key)) })
+        refuse(keys.select { |key| @users.key?(key) || names_user?(values.slice(key)) })
       end
 
       # Whether this subset of the session data identifies a user. A callable +user+ option may raise on a subset.
-      def names?(part)
+      def names_user?(part)
         @users.names(part) != @users.names({})
       rescue StandardError
         false
@@ -89,12 +92,15 @@ module Cloakroom
 
       def decode(fields, owner, handle)
         data = @client.codec.load(fields)
-        @users.names(data).include?(owner) ? data : raise(KeyError, "no key names the user")
+        raise KeyError, "no key names the user" unless @users.names(data).include?(owner)
+
+        data
       rescue StandardError
         raise ArgumentError, "update_all_devices cannot read the user of session #{handle}: give Client.new the " \
                              "store's options user: and serializer:, or end the session if another store wrote it"
       end
 
+      # Raises an ArgumentError if there are any +names+.
       def refuse(names, reason = "it names the session's user")
         return if names.empty?
 
@@ -104,20 +110,25 @@ module Cloakroom
       def changes = @removed.to_h { |name| [name, nil] }.merge(@fields)
 
       def store_in_all(shared)
-        store(changes, user, "ALL") + shared.sum { |owner, handle| store(changes, owner, "HANDLE", handle) }
+        own_count = store(changes, user, "ALL")
+        shared_count = shared.sum { |owner, handle| store(changes, owner, "HANDLE", handle) }
+        own_count + shared_count
       end
 
-      # Makes the update visible to requests that still use a replaced session id during its grace period.
-      def show_to_old_ids(owner, handle)
-        GuardedWrite.retrying do
-          stored = @client.reader.by_handle(owner, handle) or next
-          change = stored.with_grace({}, stored.grace.show(changes))
+      # Applies the update to the Grace snapshots too. By the rule "an update of all sessions stays", a superseded id
+      # must see it.
+      def reveal_to_replaced_ids(owner, handle)
+        ConditionalWrite.retry_on_conflict do
+          stored = @client.reader.by_handle(owner, handle)
+          next unless stored
+
+          change = stored.with_grace({}, stored.grace.reveal(changes))
           store(change, owner, "HANDLE", handle, "IFVER", stored.version) if change.any?
         end
       end
 
       def store(changes, owner, *which)
-        @client.connection.call("SESSION.UPDATE", @client.namespace, owner, *which, *Record.changing(changes))
+        @client.connection.call("SESSION.UPDATE", @client.namespace, owner, *which, *Record.change_args(changes))
       end
 
       def advice(message)

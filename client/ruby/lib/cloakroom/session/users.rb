@@ -3,6 +3,7 @@
 module Cloakroom
   module Session
     # Finds the logged-in users with the +user+ option, which is a session key, a callable, or nil for Warden.
+    # Nothing else names a user, by the rule "the user is never guessed".
     class Users
       WARDEN_KEY = /\Awarden\.user\.(.+)\.key\z/
       MAIN_SCOPES = %w[default user].freeze
@@ -39,7 +40,7 @@ module Cloakroom
 
       # Returns the logged-in users. Warden can have one per scope.
       def names(data)
-        names = @rule ? [id(@rule.call(data) || "")] : warden(data)
+        names = @rule ? [id(@rule.call(data) || "")] : warden_names(data)
         names.delete("")
         names
       end
@@ -54,9 +55,12 @@ module Cloakroom
 
       private
 
-      def scope(key) = (key.scrub[WARDEN_KEY, 1] if key.start_with?("warden."))
+      # The Warden scope whose user is stored in +key+, or nil.
+      def scope(key)
+        key.scrub[WARDEN_KEY, 1] if key.start_with?("warden.")
+      end
 
-      def warden(data)
+      def warden_names(data)
         data.filter_map do |key, value|
           scope = scope(key)
           next unless scope && value
@@ -69,10 +73,23 @@ module Cloakroom
       def id(value)
         case value
         when String then value
-        when Array then (value.grep(Array).first || value).map { |each| part(each) }.join(":")
+        when Array then id_in_array(value)
         when Hash then Users.name_of(value[:id] || value["id"] || value)
-        else Users.name_of(value.respond_to?(:id) ? value.id || "" : value)
+        else id_of_object(value)
         end
+      end
+
+      # The id is the first nested array if there is one, and otherwise the whole array.
+      def id_in_array(array)
+        parts = array.grep(Array).first || array
+        parts.map { |element| part(element) }.join(":")
+      end
+
+      # A record that has no id yet names no user.
+      def id_of_object(object)
+        return Users.name_of(object) unless object.respond_to?(:id)
+
+        Users.name_of(object.id || "")
       end
 
       # Converts one element of a serialized user to a string. Besides the id, it may be a class, a time or a flag.

@@ -36,7 +36,7 @@ module Cloakroom
       def socket? = request.get_header("HTTP_UPGRADE").to_s.casecmp?("websocket")
 
       # Records how many seconds ago the cookie's id was replaced.
-      def replaced(seconds) = @awaits_cookie = seconds < COOKIE_IN_TRANSIT
+      def record_replaced_id(seconds) = @awaits_cookie = seconds < COOKIE_IN_TRANSIT
 
       # Whether a socket handshake was sent before the browser received its new cookie.
       def awaits_cookie? = @awaits_cookie == true

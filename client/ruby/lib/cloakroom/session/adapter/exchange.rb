@@ -39,7 +39,7 @@ module Cloakroom
       def synchronize(&block) = @lock.synchronize(&block)
 
       # After a successful response, only a stream or a socket still uses the session.
-      def core = @stage == :sent && !response.error? ? opened_core.tap { _1.record.hold } : @core || opened_core
+      def core = @stage == :sent && !response.error? ? opened_core.tap { _1.record.start_socket_access } : @core || opened_core
 
       def opened? = !@core.nil?
 
@@ -66,7 +66,10 @@ module Cloakroom
       # and on a repeated load, except for the load that Rails makes at the end of a session reset.
       def load
         synchronize do
-          again = opened? && (@loaded || sent?) && core.refresh(insist: @loaded)
+          outcome = core.refresh if opened? && (@loaded || sent?)
+          raise Gone, "the session has another id" if outcome == :id_replaced && @loaded
+
+          again = outcome == :refreshed
           yield.tap do |_, data|
             logins.loaded(data) if again || !@loaded
             @loaded = true
@@ -107,7 +110,7 @@ module Cloakroom
           next if committing? && !contents.options[:drop]
 
           contents.restore({}) if contents.session.loaded?
-          cookie_possible? ? core.reset : core.destroy
+          cookie_possible? ? core.reset : core.log_out
           @shown = false
         end
       end
@@ -163,7 +166,7 @@ module Cloakroom
         synchronize do
           contents.restore({})
           logins.stored({})
-          core.destroy
+          core.log_out
           @shown = false
         end
       end

@@ -61,10 +61,10 @@ module Cloakroom
         names = @users.names(data)
         user = core.user
         owner = names.include?(user) ? user : names.first
-        core.cancel
+        core.cancel_scheduled
         made = made?(data, names)
-        if owner && (owner != user || made) then core.login(login(owner, data, made))
-        elsif (seconds = grace(owner, data, made)) then core.renew(seconds)
+        if owner && (owner != user || made) then core.schedule_login(login(owner, data, made))
+        elsif (seconds = grace(owner, data, made)) then core.schedule_renewal(seconds)
         end
         owner
       end
@@ -73,8 +73,8 @@ module Cloakroom
       def prepare(data, keep_empty:)
         return if declare(data) || !(core.user || @logged_out)
 
-        if data.empty? && !keep_empty then core.destroy
-        elsif core.user then core.logout(core.record.fields.keys - data.keys)
+        if data.empty? && !keep_empty then core.log_out
+        elsif core.user then core.remove_user(core.record.fields.keys - data.keys)
         end
         declare(data)
       end
@@ -102,7 +102,7 @@ module Cloakroom
         cookie = @remembered&.find { |each| each.user == owner }
         proof = made ? proof(data) : (cookie && :cookie) || :session
         Login.new(user: owner, proof: proof, began: credentials.began(owner, (cookie&.issued unless made)),
-                  capped: !cookie&.replaces, written: edits.written)
+                  limited: !cookie&.replaces, written: edits.written)
       end
 
       def proof(data)
@@ -124,11 +124,11 @@ module Cloakroom
 
       # Two-factor gems update the session and then call +bypass_sign_in+. Other gems call it on every request, which is
       # harmless while the data is unchanged.
-      def bypassed?(key, data) = @users.warden_key?(key) && !core.parked? && core.changed?(data)
+      def bypassed?(key, data) = @users.warden_key?(key) && !core.was_reset? && core.changed?(data)
 
       def log_out(keys)
         @logged_out = @users.names(data).none?(core.user)
-        core.logout(keys, partly: !@logged_out)
+        @logged_out ? core.remove_user(keys) : core.remove_scope(keys)
         # Log out the other Warden scopes too, because keeping them would need a new session cookie.
         @contents.restore(@users.strip(data)) if @logged_out && @exchange.sent?
       end
@@ -136,7 +136,7 @@ module Cloakroom
       # The old id's grace period, or nil if the id stays. An old id can still write, so it gets no grace period if an
       # anonymous session changes: that may be a login which the option +user+ does not detect.
       def grace(owner, data, made)
-        return owner && 0 if core.parked?
+        return owner && 0 if core.was_reset?
         return 0 if made || @remembered
         return unless options[:renew]
 

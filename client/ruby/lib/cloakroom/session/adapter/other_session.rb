@@ -37,7 +37,7 @@ module Cloakroom
         false
       end
 
-      def delete = reopen.destroy
+      def delete = reopen.log_out
 
       # Stand-ins for the Browser methods that the core calls.
       def cookie = nil
@@ -57,7 +57,7 @@ module Cloakroom
       def remember_read = @read = @core.record
 
       def save(data)
-        @core.record.continue(@read) if @read
+        @core.record.continue_from(@read) if @read
         @core.save(@core.user && @users.names(data).none?(@core.user) ? log_out(data) : data)
         remember_read if @read
       end
@@ -66,7 +66,7 @@ module Cloakroom
       # is empty if the session has ended.
       def log_out(data)
         rest = @users.strip(data)
-        @core.logout(@core.data.keys - rest.keys)
+        @core.remove_user(@core.data.keys - rest.keys)
         @core.record.token ? rest : {}
       end
     end

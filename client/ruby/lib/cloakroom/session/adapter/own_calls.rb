@@ -18,7 +18,7 @@ module Cloakroom
       def stored_token(id) = (core.record.token if core.id?(id))
 
       # Returns the handle for +id+, if +id+ refers to this request's session and the server can spare it by handle.
-      def handle_of(id) = (core.record.handle if core.id?(id) && core.user && !@exchange.client.reader.older_server?)
+      def handle_of(id) = (core.record.handle if core.id?(id) && core.user && !@exchange.client.connection.compat.server_before_v04?)
 
       def device_ended(handle)
         @exchange.discard if @exchange.opened? && handle == core.record.handle
@@ -36,7 +36,7 @@ module Cloakroom
         @exchange.synchronize do
           next unless @exchange.opened? && users.names(data).include?(update.user)
 
-          core.updated(update)
+          core.apply_update(update)
           @exchange.contents.restore(update.apply_to_data(data))
         end
       end

@@ -56,7 +56,7 @@ module Cloakroom
         return unless storable?
         return restore(@admitted[scope]) if by_cookie && @admitted.key?(scope)
 
-        continue_device(scope) unless core.user || core.origin.outdated?
+        continue_device(scope) unless core.user || core.cookie_was_replaced?
       end
 
       # Ends the remembered devices that the request's session does not reach, as when its id has timed out. With
@@ -99,7 +99,7 @@ module Cloakroom
 
       # A request with an outdated id must not delete the cookie that the browser has got with its new id.
       def refuse(cookie)
-        cookie.delete unless core.origin.outdated? || core.record.superseded?
+        cookie.delete unless core.cookie_was_replaced? || core.record.superseded?
         false
       end
 
@@ -122,7 +122,7 @@ module Cloakroom
       end
 
       def start_session(admission)
-        return strand(admission) if core.origin.outdated?
+        return strand(admission) if core.cookie_was_replaced?
         return add(admission) unless resumable?(admission.device, admission.user)
 
         is_resumed = resume(admission.device, admission.cookie.mark)
@@ -134,7 +134,7 @@ module Cloakroom
       # Goes on with the device's session, and returns whether it still exists. The visitor's data move into it.
       def resume(device, mark)
         found = @devices.resume(device, @exchange.lifetime.nonzero?, @exchange.browser.address) or return false
-        core.resume(found)
+        core.resume_device(found)
         contents.restore(@exchange.users.strip(core.data).merge(contents.data))
         ties.own(mark)
         true
@@ -142,7 +142,7 @@ module Cloakroom
 
       # Authenticates the user for this request only. Nothing is stored unless the request checks a credential.
       def strand(admission)
-        core.resume(Record.new(@exchange.client, Ids.generate, admission.user).replaced(admission.device&.handle))
+        core.resume_device(Record.new(@exchange.client, Ids.generate, admission.user).tap { _1.mark_replaced(admission.device&.handle) })
         ties.own(admission.cookie.mark)
       end
 

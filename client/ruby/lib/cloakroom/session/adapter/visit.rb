@@ -19,7 +19,7 @@ module Cloakroom
       def client = @exchange.client
 
       # The logged-in user as recorded on the server, or nil.
-      def user = (core.user unless core.parked? && !@exchange.logins.declare)
+      def user = (core.user unless core.was_reset? && !@exchange.logins.declare)
 
       def devices
         as_user([]) do
@@ -36,7 +36,7 @@ module Cloakroom
         as_user(0) do
           record = core.record
           # A server that cannot spare a handle would end this session too, if its token has been replaced.
-          spared = record.live? || (!client.reader.older_server? && record.device?)
+          spared = record.live? || (!client.connection.compat.server_before_v04? && record.device_exists?)
           raise Gone, "the session has ended, or has another id" unless spared
 
           client.end_all_devices(user, except: record.token)
@@ -101,7 +101,7 @@ module Cloakroom
       # Increments a value on the server. Returns nil if the stored value is not the one that the request sees.
       def add_in_server(key, step)
         @exchange.logins.declare
-        return if core.record.token.nil? || core.parked? || core.new_user?
+        return if core.record.token.nil? || core.was_reset? || core.new_user?
 
         core.record.increment(key, step) if @exchange.contents.session[key] == core.data[key]
       rescue Gone

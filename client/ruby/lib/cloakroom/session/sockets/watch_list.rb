@@ -12,9 +12,10 @@ module Cloakroom
     class WatchList
       include MonitorMixin
 
-      # A watched login. It holds no token, since tokens get replaced. +mark+ changes whenever the user reauthenticates.
+      # A watched login. It has no token, since tokens get replaced. +mark+ is the server's number for the login, which
+      # changes whenever the user reauthenticates.
       Watch = Struct.new(:user, :handle, :mark, :on_end)
-      PAIRS_MAX = 1000
+      BATCH_MAX = 1000
 
       def initialize
         super
@@ -27,7 +28,8 @@ module Cloakroom
       # Adds a watch and queues an immediate check, because the session may already have ended.
       def add(watch)
         synchronize do
-          (@by_handle[watch.handle] ||= Set.new.compare_by_identity) << watch
+          @by_handle[watch.handle] ||= Set.new.compare_by_identity
+          @by_handle[watch.handle] << watch
           enqueue(:prompt, [watch])
         end
       end
@@ -36,24 +38,31 @@ module Cloakroom
       def delete(watch)
         synchronize do
           siblings = @by_handle[watch.handle]
-          next false unless siblings&.delete?(watch)
+          next false unless siblings&.include?(watch)
 
+          siblings.delete(watch)
           @by_handle.delete(watch.handle) if siblings.empty?
-          [@unanswered, *@queues.values].each { |each| each.delete(watch) }
+          @unanswered.delete(watch)
+          @queues.each_value { |queue| queue.delete(watch) }
           true
         end
       end
 
+      # Queues a check of the session that a message has named.
       def prompt(handle) = synchronize { enqueue(:prompt, @by_handle.fetch(handle, [])) }
 
+      # Queues a check of all sessions.
       def sweep = synchronize { enqueue(:sweep, @by_handle.values.flat_map(&:to_a)) }
 
-      # Queues a check of one session, to detect an unresponsive server before the next periodic check.
+      # Queues a check of one session, to detect an unresponsive server before the next periodic check. If the
+      # previous probe is still unanswered, checks all sessions instead, once, so that their outage counts from now.
       def probe
         synchronize do
           @misses = @unanswered.key?(@probed) ? @misses + 1 : 0
-          sweep if @misses == 1
-          enqueue(:sweep, [@probed]) if @misses.zero? && (@probed = @by_handle.each_value.first&.first)
+          case @misses
+          when 0 then start_probe
+          when 1 then sweep
+          end
         end
       end
 
@@ -61,18 +70,25 @@ module Cloakroom
       def take(name)
         synchronize do
           @queued.wait_while { @queues[name].empty? }
-          @queues[name].first(PAIRS_MAX).tap { |batch| @queues[name].subtract(batch) }
+          batch = @queues[name].first(BATCH_MAX)
+          @queues[name].subtract(batch)
+          batch
         end
       end
 
       def answered(watch) = synchronize { @unanswered.delete(watch) }
 
-      def again(watch) = synchronize { enqueue(:sweep, [watch]) if @by_handle[watch.handle]&.include?(watch) }
+      def check_again(watch) = synchronize { enqueue(:sweep, [watch]) if @by_handle[watch.handle]&.include?(watch) }
 
       # Returns the watched sessions whose check has gone unanswered for +seconds+.
       def overdue(seconds) = synchronize { @unanswered.take_while { |_, since| since < now - seconds }.map(&:first) }
 
       private
+
+      def start_probe
+        @probed = @by_handle.each_value.first&.first
+        enqueue(:sweep, [@probed]) if @probed
+      end
 
       def enqueue(name, watches)
         return if watches.empty?

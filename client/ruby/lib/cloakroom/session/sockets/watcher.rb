@@ -14,7 +14,9 @@ module Cloakroom
       # Seconds of silence after which the subscription is renewed, because its connection may be dead.
       SILENCE = 60
       TRANSIENT = %w[TRYAGAIN UNCERTAIN PARTIAL CLUSTERDOWN LOADING].freeze
-      private_constant :PAUSE, :PROBES_PER_OUTAGE, :SILENCE, :TRANSIENT
+      # The result of SESSION.CHECK for a session whose shard does not answer.
+      UNKNOWN = 0
+      private_constant :PAUSE, :PROBES_PER_OUTAGE, :SILENCE, :TRANSIENT, :UNKNOWN
 
       def initialize(client, check_every: 10, max_outage: 30)
         @client = client
@@ -33,29 +35,44 @@ module Cloakroom
 
         reply = insist(*record.command("GET", "NODATA", "NOTOUCH", "MARK"))
         user, handle, mark = Client.pairs(reply || []).values_at("user", "handle", "mark")
-        add(user, handle, (mark if user&.b == record.user.b), on_end)
+        return end_at_once("ended", on_end) unless user&.b == record.user.b
+
+        add(user, handle, mark, on_end)
       rescue Replaced
-        on_end.call("reauth").then { nil }
+        end_at_once("reauth", on_end)
       end
 
       # Like #watch, for a socket that has no token.
       def watch_device(user, handle, &on_end)
-        add(user, handle, insist("SESSION.CHECK", @client.namespace, "USERS", 1, user, handle).first, on_end)
+        mark = insist("SESSION.CHECK", @client.namespace, "USERS", 1, user, handle).first
+        add(user, handle, mark, on_end)
       end
 
-      def touch(watch) = check(@client.connection, [watch], "TOUCH") == [watch.mark]
+      # Restarts the session's idle timeout, and returns whether the server has confirmed the login.
+      def touch(watch)
+        marks = check(@client.connection, [watch], "TOUCH")
+        marks == [watch.mark]
+      end
 
+      # Returns whether the watch was still active.
       def stop(watch) = @list.delete(watch)
 
       private
 
-      def insist(*words) = @client.connection.insist(*words, despite: TRANSIENT)
+      def insist(*args) = @client.connection.insist(*args, despite: TRANSIENT)
+
+      def end_at_once(reason, on_end)
+        on_end.call(reason)
+        nil
+      end
 
       def add(user, handle, mark, on_end)
-        return on_end.call("ended").then { nil } unless mark
+        return end_at_once("ended", on_end) unless mark
 
         @starting.synchronize { start unless @pid == Process.pid }
-        WatchList::Watch.new(user, handle, mark, on_end).tap { |watch| @list.add(watch) }
+        watch = WatchList::Watch.new(user, handle, mark, on_end)
+        @list.add(watch)
+        watch
       end
 
       def start
@@ -73,6 +90,7 @@ module Cloakroom
         forever(PAUSE) { @list.overdue(@max_outage).each { |watch| finish(watch, "unavailable") } }
       end
 
+      # Runs the block in a new thread, again and again.
       def forever(interval = nil)
         Thread.new do
           loop do
@@ -89,7 +107,10 @@ module Cloakroom
       def listen(redis)
         subscribed = false
         redis.subscribe_with_timeout(SILENCE, "__sessions__:#{@client.namespace}") do |on|
-          on.subscribe { @list.sweep.then { subscribed = true } }
+          on.subscribe do
+            @list.sweep
+            subscribed = true
+          end
           on.message { |_, text| receive(text) }
         end
       rescue Redis::TimeoutError
@@ -112,18 +133,21 @@ module Cloakroom
       # several shards cause only one full check.
       def work(queue, connection)
         batch = @list.take(queue)
-        pause = check(connection, batch).all?(0) || batch.size < WatchList::PAIRS_MAX
-        sleep(rand(0.5..1) * [PAUSE, @check_every].min) if pause && queue == :sweep
+        marks = check(connection, batch)
+        return unless queue == :sweep
+
+        is_last_batch = batch.size < WatchList::BATCH_MAX
+        sleep(rand(0.5..1) * [PAUSE, @check_every].min) if is_last_batch || marks.all?(UNKNOWN)
       end
 
       # Checks a batch of sessions. Each result is a number that changes on reauthentication, nil if the session has
-      # ended, or 0 if the server cannot tell.
+      # ended, or UNKNOWN if the server cannot tell.
       def check(connection, batch, *options)
         marks = ask(connection, batch, options)
         batch.zip(marks) do |watch, mark|
           case mark
           when watch.mark then @list.answered(watch)
-          when 0 then @list.again(watch)
+          when UNKNOWN then @list.check_again(watch)
           else finish(watch, mark ? "reauth" : "ended")
           end
         end
@@ -135,11 +159,12 @@ module Cloakroom
         connection.call("SESSION.CHECK", @client.namespace, *options, "PARTIAL", "USERS", batch.size, *pairs)
       rescue StandardError => e
         report(e)
-        [0] * batch.size
+        [UNKNOWN] * batch.size
       end
 
       def finish(watch, reason)
-        watch.on_end.call(reason) if stop(watch)
+        was_active = stop(watch)
+        watch.on_end.call(reason) if was_active
       rescue StandardError => e
         report(e)
       end
@@ -148,7 +173,8 @@ module Cloakroom
       def report(error)
         return if error.is_a?(Redis::BaseConnectionError) || error.message.start_with?(*TRANSIENT)
 
-        warn("cloakroom: watching sockets: #{error.message}") if @warnings.add?(error.message[0, 20])
+        is_new = @warnings.add?(error.message[0, 20])
+        warn("cloakroom: watching sockets: #{error.message}") if is_new
       end
     end
   end

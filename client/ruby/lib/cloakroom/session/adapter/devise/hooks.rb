@@ -15,7 +15,7 @@ module Cloakroom
 
       # Tells the current request that +record+ has a correct password. Credentials#password describes +began+.
       def self.password(record, began = nil)
-        request = Client.request or return
+        request = Client.listener or return
         mappings = ::Devise.mappings.values.select { |mapping| record.is_a?(mapping.to) }
         request.credentials.password(mappings.filter_map { |each| user_name(request.users, each, record) }, began)
       end
@@ -70,7 +70,7 @@ module Cloakroom
       # Devise's password strategy. If it is the first to check a password, only later revocations refuse the login.
       module PasswordStrategy
         def authenticate!
-          return super unless Client.request&.credentials&.passwords&.empty?
+          return super unless Client.listener&.credentials&.passwords&.empty?
 
           began = AuthAge.now
           # The query cache could return a hash that the request has read earlier.

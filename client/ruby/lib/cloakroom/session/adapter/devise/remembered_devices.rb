@@ -32,7 +32,7 @@ module Cloakroom
       def resume(device, idle, address)
         token = @secrets.resume(device.secret, device.user, *(["IDLE", idle] if idle), *(["FROM", address] if address))
         record = Record.new(@client, token, device.user) if token
-        record && (record.current || record.replaced(device.handle))
+        record && (record.current || record.tap { _1.mark_replaced(device.handle) })
       end
 
       # Logs the device of a tie out.
@@ -52,7 +52,7 @@ module Cloakroom
       def revoked?(user, cookie)
         options = ["AUTHAT", AuthAge.milliseconds(cookie.issued), "IDLE", 1, "META", 1, Client::PROBE, 1]
         names = cookie.tie ? [user] : [user, Client.reserved("untied", user)]
-        names.each { |name| Record.internal(@client, name, *options).destroy }
+        names.each { |name| Record.create_internal(@client, name, *options).destroy }
         false
       rescue Gone, Blocked
         true
@@ -62,7 +62,7 @@ module Cloakroom
 
       # The handles of the user's sessions with this mark, most recently used first.
       def marked(user, mark)
-        @client.meta_by_handle(user).select { |_, meta| meta[Client::REMEMBER]&.start_with?("#{mark} ") }.keys
+        @client.meta_by_handle(user).select { |_, meta| meta[LinkMeta::KEY]&.start_with?("#{mark} ") }.keys
       end
     end
   end

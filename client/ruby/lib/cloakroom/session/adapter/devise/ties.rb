@@ -19,7 +19,7 @@ module Cloakroom
       def own(mark) = @marks << mark
 
       # Whether the tie is to the request's own device.
-      def own?(tie) = [core.loaded_mark, *@marks].include?(tie.mark)
+      def own?(tie) = [core.loaded_link_id, *@marks].include?(tie.mark)
 
       def admitted(cookie, user) = @admitted[cookie] = user
 
@@ -45,7 +45,7 @@ module Cloakroom
 
       def logins = @exchange.logins
 
-      def current? = !core.record.superseded? && !core.record.lost?
+      def current? = !core.record.superseded? && !core.record.id_unusable?
 
       def cookies = RememberCookie.all(@request.cookie_jar)
 
@@ -70,7 +70,7 @@ module Cloakroom
 
       # Errors are only logged, because the session's new cookie must still be sent. A later request ties the cookies.
       def tie_cookies(authenticated)
-        own(core.mark)
+        own(core.link_id)
         wanted = cookies.select { |cookie| belongs?(cookie, authenticated) }
         is_due = authenticated || @forgotten || @issued.any? || wanted.any? { |cookie| moved?(cookie) }
         retie(wanted, authenticated) if is_due
@@ -92,14 +92,14 @@ module Cloakroom
         @exchange.response.personal! if cookies.any? || @issued.any?
       end
 
-      def moved?(cookie) = cookie.tie.nil? || cookie.mark != core.mark
+      def moved?(cookie) = cookie.tie.nil? || cookie.mark != core.link_id
 
       # Whether the cookie is to log this device in. Deletes one that can no longer do so, to avoid repeated lookups.
       def belongs?(cookie, authenticated)
         return false unless logged_in?(cookie) || known?(cookie)
 
         usable = alive?(cookie) && (!authenticated || survives_login?(cookie))
-        cookie.delete unless usable || core.origin.outdated?
+        cookie.delete unless usable || core.cookie_was_replaced?
         usable
       end
 
@@ -117,17 +117,17 @@ module Cloakroom
       def replaced_cookies = sent.select { |cookie| @exchange.contents.session[cookie.session_key] }
 
       def untie
-        return if core.mark.nil? || core.origin.outdated?
+        return if core.link_id.nil? || core.cookie_was_replaced?
 
         @devices.secrets.remember(core.record.token, 0)
-        core.remember(nil, 0, false)
+        core.store_link(LinkMeta::UNLINKED)
       end
 
       # Returns the session's Tie. With +renew+, its new secret and mark end all copies of the earlier cookies.
       def remember(wanted, renew)
-        mark = (core.mark || inherited_mark unless renew) || new_mark
+        mark = (core.link_id || inherited_mark unless renew) || new_mark
         secret = @devices.secrets.remember(core.record.token, wanted.map(&:seconds_left).max, sent_secret(mark))
-        core.remember(mark, wanted.map(&:period).max, !secret.nil?)
+        core.store_link(LinkMeta.dump(mark, wanted.map(&:period).max, secret))
         RememberCookie::Tie.new(core.user, mark, secret)
       end
 
@@ -137,7 +137,7 @@ module Cloakroom
       def inherited_mark = @admitted.keys.first&.then { |cookie| cookie.mark || cookie.fingerprint }
 
       # Twins have the same token, and so choose the same mark.
-      def new_mark = Digest::SHA256.hexdigest("mark #{core.record.token} #{core.loaded_mark if @forgotten}")[0, 32]
+      def new_mark = Digest::SHA256.hexdigest("mark #{core.record.token} #{core.loaded_link_id if @forgotten}")[0, 32]
 
       # Ends the other sessions to which the browser's cookies were tied.
       def end_predecessors(tie, cookies)
