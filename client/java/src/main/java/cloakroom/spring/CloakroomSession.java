@@ -76,7 +76,7 @@ final class CloakroomSession implements Session {
   }
 
   /** Creates a session only to look at the attributes of a stored one. */
-  static CloakroomSession unnamed(Backend backend, Stored stored) {
+  static CloakroomSession forInspection(Backend backend, Stored stored) {
     return new CloakroomSession(backend, RequestState.current(), stored);
   }
 
@@ -223,8 +223,8 @@ final class CloakroomSession implements Session {
     if (hasNewPrincipal) {
       return false;
     }
-    String firstReading = unnamed(backend, stored).userInAttributes();
-    String secondReading = unnamed(backend, stored).userInAttributes();
+    String firstReading = forInspection(backend, stored).userInAttributes();
+    String secondReading = forInspection(backend, stored).userInAttributes();
     return !firstReading.equals(secondReading);
   }
 

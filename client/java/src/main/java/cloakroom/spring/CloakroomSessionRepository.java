@@ -3,7 +3,6 @@ package cloakroom.spring;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
 
-import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -11,13 +10,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.BiFunction;
 import java.util.function.BooleanSupplier;
-import java.util.function.Supplier;
-import org.apache.commons.logging.LogFactory;
 import org.springframework.session.FindByIndexNameSessionRepository;
-import org.springframework.session.MapSession;
 import org.springframework.session.Session;
 import org.springframework.util.Assert;
 import org.springframework.util.StringUtils;
@@ -27,29 +21,14 @@ import org.springframework.util.StringUtils;
  * name. An error of the server or the connection is a {@code DataAccessException}.
  */
 public class CloakroomSessionRepository implements FindByIndexNameSessionRepository<Session> {
-  /**
-   * The Spring filter method that looks up a cookie's session. An application may pass this
-   * repository directly to that filter.
-   */
-  private static final String COOKIE_LOOKUP = "org.springframework.session.web.http."
-      + "SessionRepositoryFilter$SessionRepositoryRequestWrapper.getRequestedSession";
-
-  /**
-   * The Spring Security method that enforces the session limit. It needs the current session's real
-   * id to recognize a repeated login from the same browser.
-   */
-  private static final String SESSION_LIMIT = "org.springframework.security.web.authentication."
-      + "session.ConcurrentSessionControlAuthenticationStrategy.onAuthentication";
-
   private final Backend backend;
   private final Records records;
-  private final BooleanSupplier hasStableIds;
-  private final AtomicBoolean hasWarned = new AtomicBoolean();
+  private final Listings listings;
 
   CloakroomSessionRepository(Backend backend, BooleanSupplier hasStableIds) {
-    this.hasStableIds = hasStableIds;
     this.backend = backend;
     records = backend.records();
+    listings = new Listings(backend, hasStableIds);
   }
 
   @Override
@@ -68,15 +47,22 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
    */
   @Override
   public void save(Session session) {
-    if (session instanceof CloakroomSession own) {
-      own.save();
-    } else if (Boolean.TRUE.equals(session.getAttribute(ExpiredSessions.ATTRIBUTE))
-        || session.isExpired()) {
-      deleteById(session.getId());
+    if (session instanceof CloakroomSession ours) {
+      ours.save();
     } else {
-      Assert.isTrue(session.getAttributeNames().equals(Set.of(PRINCIPAL_NAME_INDEX_NAME)),
-          "A stub can only be expired or deleted. Saving it " + Compat.NEEDS_UPDATE);
+      saveStub(session);
     }
+  }
+
+  private void saveStub(Session stub) {
+    boolean isExpired =
+        Boolean.TRUE.equals(stub.getAttribute(ExpiredSessions.ATTRIBUTE)) || stub.isExpired();
+    if (isExpired) {
+      deleteById(stub.getId());
+      return;
+    }
+    Assert.isTrue(stub.getAttributeNames().equals(Set.of(PRINCIPAL_NAME_INDEX_NAME)),
+        "A stub can only be expired or deleted. Saving it " + Compat.NEEDS_UPDATE);
   }
 
   /**
@@ -89,44 +75,52 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
       return null;
     }
     ListedId listed = ListedId.parse(id);
-    RequestState visit = RequestState.current();
     if (listed != null) {
-      if (isCalledBy(COOKIE_LOOKUP)) {
-        return null;
-      }
-      Supplier<Session> stub = () -> records.list(listed.user(), listed.handle()).stream()
-          .filter(Device::current).findAny().map(device -> stub(id, listed.user(), device))
-          .orElse(null);
-      // Give servlet filters only a stub session, unless the request has listed this user's
-      // sessions: a filter might otherwise authenticate the request by a public id that the client
-      // sent.
-      return visit.isInFilters && !visit.listedUsers.contains(listed.user())
-          ? stub.get() : orStubs(() -> read(listed, id, listed.user()), stub);
+      return listings.find(listed, id);
     }
-    // Spring Security's ConcurrentSessionFilter looks up the session that was just read.
-    boolean isRead = visit.isInFilters && visit.ownSession != null && !visit.idsWithoutSession.contains(id)
-        && visit.ownSession.stored().handle() != null && visit.ownSession.stored().id().equals(id);
-    Stored stored = isRead ? visit.ownSession.stored() : records.peek(id);
+    RequestState requestState = RequestState.current();
+    if (isOwnSessionInFilters(requestState, id)) {
+      return copyOfOwnSession(requestState);
+    }
+    Stored stored = records.peek(id);
     if (stored == null) {
       stored = backend.oldKeys().migrate(records, id, List.of());
     }
-    if (stored != null && stored.isExpiredLogin() && isRead) {
-      String name = new String(stored.fields().get(Stored.LOST_USER), UTF_8);
-      return CloakroomSession.named(backend, stored, name);
+    return stored == null ? null : new CloakroomSession(backend, requestState, stored);
+  }
+
+  /**
+   * Spring Security's ConcurrentSessionFilter looks up the session that the request has just read.
+   * That needs no second command.
+   */
+  private static boolean isOwnSessionInFilters(RequestState requestState, String id) {
+    return requestState.isInFilters && requestState.ownsId(id)
+        && requestState.ownSession.stored().isSaved()
+        && !requestState.idsWithoutSession.contains(id);
+  }
+
+  private Session copyOfOwnSession(RequestState requestState) {
+    Stored stored = requestState.ownSession.stored();
+    if (!stored.isExpiredLogin()) {
+      return new CloakroomSession(backend, requestState, stored);
     }
-    return stored == null ? null : new CloakroomSession(backend, visit, stored);
+    String formerUser = new String(stored.fields().get(Stored.LOST_USER), UTF_8);
+    return CloakroomSession.named(backend, stored, formerUser);
   }
 
   @Override
   public void deleteById(String id) {
     CloakroomSession own = RequestState.current().ownSession;
     boolean isOwn = own != null && (own.getId().equals(id) || own.stored().id().equals(id));
-    Session session = isOwn ? own : findById(id);
-    if (session instanceof CloakroomSession found) {
-      backend.logouts().delete(found);
+    if (isOwn) {
+      backend.logouts().delete(own);
+      return;
+    }
+    Session session = findById(id);
+    if (session instanceof CloakroomSession ours) {
+      backend.logouts().delete(ours);
     } else if (session != null) {
-      ListedId listed = ListedId.parse(id);
-      backend.events().deleting(session, listed.handle(), () -> backend.logouts().revokeDevice(listed));
+      backend.logouts().deleteListed(session, ListedId.parse(id));
     }
   }
 
@@ -139,72 +133,9 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     if (!PRINCIPAL_NAME_INDEX_NAME.equals(indexName) || !StringUtils.hasLength(name)) {
       return new LinkedHashMap<>();
     }
-    String user = userOf(name);
-    RequestState.current().listedUsers.add(user);
-    boolean isForLimit =
-        (hasStableIds.getAsBoolean() || backend.rememberedDevices().isUsed()) && isCalledBy(SESSION_LIMIT);
-    Map<String, Device> devices = new LinkedHashMap<>();
-    for (Device device : devices(name)) {
-      var listed = new ListedId(user, device.handle());
-      if (device.current() && (isForLimit || !hasStableIds.getAsBoolean())) {
-        devices.put(RequestState.current().ownSession.stored().id(), device);
-      } else if (!isForLimit || countsTowardLimit(listed)) {
-        devices.put(listed.toString(), device);
-      }
-    }
-    return orStubs(
-        () -> byId(devices, (id, each) -> read(new ListedId(user, each.handle()), id, name)),
-        () -> byId(devices, (id, each) -> stub(id, name, each)));
-  }
-
-  /** Spring's limit counts neither a timed-out remembered device nor the one that is logging in. */
-  private boolean countsTowardLimit(ListedId device) {
-    return !backend.rememberedDevices().isUsed() || (!RequestState.current().isAboutToResume(device)
-        && !records.marks(List.of(List.of(device.user(), device.handle()))).get(0).isNil());
-  }
-
-  private static Map<String, Session> byId(
-      Map<String, Device> devices, BiFunction<String, Device, Session> sessionOf) {
-    Map<String, Session> sessions = new LinkedHashMap<>();
-    devices.forEach(
-        (id, device) -> sessions.computeIfAbsent(id, same -> sessionOf.apply(id, device)));
-    return sessions;
-  }
-
-  private static boolean isCalledBy(String method) {
-    return StackWalker.getInstance().walk(frames -> frames.anyMatch(frame ->
-        method.startsWith(frame.getClassName()) && method.endsWith(frame.getMethodName())));
-  }
-
-  private Session read(ListedId listed, String id, String name) {
-    Stored stored = records.read(listed, id);
-    var session = stored == null ? null : CloakroomSession.named(backend, stored, name);
-    return session == null || session.hasPendingLogout() ? null : session;
-  }
-
-  /**
-   * Falls back to stub sessions, which hold only the user name and timestamps, if SESSION.READ is
-   * unavailable. Each call tries the command again, so that a server upgrade or a new permission
-   * needs no restart.
-   */
-  private <T> T orStubs(Supplier<T> sessions, Supplier<T> stubs) {
-    return Compat.ifAvailable(sessions, () -> {
-      boolean isFirst = !hasWarned.getAndSet(true);
-      if (isFirst) {
-        LogFactory.getLog(getClass())
-            .warn("Sessions are listed as stubs. Reading their attributes " + Compat.NEEDS_UPDATE);
-      }
-      return stubs.get();
-    });
-  }
-
-  private static Session stub(String id, String user, Device device) {
-    MapSession stub = new MapSession(id);
-    stub.setAttribute(PRINCIPAL_NAME_INDEX_NAME, user);
-    stub.setCreationTime(device.created());
-    stub.setLastAccessedTime(device.seen());
-    stub.setMaxInactiveInterval(Duration.between(device.seen(), device.deadline()));
-    return stub;
+    RequestState.current().listedUsers.add(userOf(name));
+    List<Device> devices = devices(name);
+    return listings.sessionsOf(name, devices);
   }
 
   /**
@@ -219,7 +150,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
   /** Lists the user's sessions, most recently used first. */
   public List<Device> devices(String user) {
     String handle = RequestState.current().ownHandleOf(userOf(user));
-    backend.oldKeys().idsOf(user).forEach(this::findById);
+    migrateSessionsOf(user);
     return records.list(userOf(user), handle);
   }
 
@@ -231,34 +162,56 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
    */
   public long updateAllDevices(String user, Map<String, ?> set, Collection<String> remove) {
     Assert.isTrue(set != null && remove != null, "The attributes must not be null");
-    RequestState.current().saveIfUserChanged();
-    final boolean changesOwn = RequestState.current().ownHandleOf(userOf(user)) != null;
+    RequestState requestState = RequestState.current();
+    requestState.saveIfUserChanged(); // The update must reach a login that this request has made.
+    final boolean includesOwn = requestState.ownHandleOf(userOf(user)) != null;
+    Map<String, byte[]> changes = fieldsToUpdate(set, remove);
+    migrateSessionsOf(user);
+    long count = records.update(userOf(user), List.of("ALL"), changes);
+    if (includesOwn) {
+      requestState.applyOwnUpdate(records, changes);
+    }
+    return count;
+  }
+
+  /** Checks and serializes the attributes of an update. A null value deletes its field. */
+  private Map<String, byte[]> fieldsToUpdate(Map<String, ?> set, Collection<String> remove) {
     Map<String, Object> values = new HashMap<>(set);
-    remove.forEach(name -> Assert.isNull(values.put(name, null), name + " is set and removed"));
+    for (String name : remove) {
+      Assert.isNull(values.get(name), name + " is set and removed");
+      values.put(name, null);
+    }
     Assert.notEmpty(values, "updateAllDevices needs an attribute to set or remove");
     Set<Object> userAttributes = backend.settings().userAttributes();
     Map<String, byte[]> changes = new HashMap<>();
     values.forEach((name, value) -> {
-      Assert.notNull(name, "An attribute needs a name");
-      Assert.isTrue(!userAttributes.contains(name), "updateAllDevices cannot change " + name
-          + ", which names the user: change and save each session of findByPrincipalName");
-      Assert.isTrue(!Stored.PRIVATE_FIELDS.contains(name) && !name.equals(ExpiredSessions.ATTRIBUTE),
-          "updateAllDevices cannot change " + name + ", which belongs to the store");
+      checkUpdatable(name, userAttributes);
       byte[] bytes = value == null ? null : backend.serializer().serialize(value);
       changes.put(Stored.fieldOf(name), bytes);
     });
-    backend.oldKeys().idsOf(user).forEach(this::findById);
-    long count = records.update(userOf(user), List.of("ALL"), changes);
-    if (changesOwn) {
-      RequestState.current().applyOwnUpdate(records, changes);
+    return changes;
+  }
+
+  private static void checkUpdatable(String name, Set<Object> userAttributes) {
+    Assert.notNull(name, "An attribute needs a name");
+    Assert.isTrue(!userAttributes.contains(name), "updateAllDevices cannot change " + name
+        + ", which names the user: change and save each session of findByPrincipalName");
+    Assert.isTrue(!Stored.PRIVATE_FIELDS.contains(name) && !name.equals(ExpiredSessions.ATTRIBUTE),
+        "updateAllDevices cannot change " + name + ", which belongs to the store");
+  }
+
+  /** Migrates the user's sessions that Spring's old index knows. Reading a session migrates it. */
+  private void migrateSessionsOf(String user) {
+    for (String id : backend.oldKeys().idsOf(user)) {
+      findById(id);
     }
-    return count;
   }
 
   /** Logs out one device of the user, and returns whether it was logged in. */
   public boolean endDevice(String user, String handle) {
     Assert.notNull(handle, "The handle must not be null");
-    return backend.logouts().revokeDevice(new ListedId(userOf(user), handle)) > 0;
+    long count = backend.logouts().revokeDevice(new ListedId(userOf(user), handle));
+    return count > 0;
   }
 
   /** Logs out the user's devices except that of this request, and returns how many. */
@@ -309,9 +262,11 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
    * @param id usually {@code request.getRequestedSessionId()}, which may be null
    */
   public Optional<EndedDevice> whyEnded(String id) {
-    return Optional.ofNullable(id)
-        .map(known -> records.commands().onToken("WHY", Records.tokenOf(known)))
-        .filter(reply -> !reply.isNil()).map(EndedDevice::of);
+    if (id == null) {
+      return Optional.empty();
+    }
+    Reply reply = records.commands().onToken("WHY", Records.tokenOf(id));
+    return reply.isNil() ? Optional.empty() : Optional.of(EndedDevice.of(reply));
   }
 
   private static String userOf(String name) {

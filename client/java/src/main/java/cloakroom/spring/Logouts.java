@@ -2,6 +2,7 @@ package cloakroom.spring;
 
 import java.util.function.LongSupplier;
 import org.springframework.dao.DataAccessException;
+import org.springframework.session.Session;
 
 /**
  * Ends sessions, and records it in the request's state if its own session is among them. A logout
@@ -13,12 +14,18 @@ record Logouts(Backend backend) {
     Stored stored = session.stored();
     ListedId listed = ListedId.parse(stored.id());
     if (listed != null) {
-      backend.events().deleting(session, listed.handle(), () -> revokeDevice(listed));
+      deleteListed(session, listed);
     } else if (stored.isSaved()) {
       deleteStored(session);
     }
     session.markDeleted();
     RequestState.current().idsWithoutSession.add(stored.id());
+  }
+
+  /** Deletes a session from a listing, which may be a stub. */
+  void deleteListed(Session session, ListedId listed) {
+    assert listed != null : "the session has a listed id";
+    backend.events().deleting(session, listed.handle(), () -> revokeDevice(listed));
   }
 
   private void deleteStored(CloakroomSession session) {

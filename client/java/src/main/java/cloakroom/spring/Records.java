@@ -213,7 +213,7 @@ final class Records {
 
   /**
    * Gives a session a new id. Returns false if it has ended, or another request has given it
-   * another id. The server answers a repetition with the same two ids as it did the first time.
+   * another id. After a lost reply, a second call with the same two ids succeeds too.
    *
    * <p>The session may have ended since it was read, and a newer one may have the same id. That one
    * must not be rotated. SESSION.ROTATE can check only the version, so after each version conflict

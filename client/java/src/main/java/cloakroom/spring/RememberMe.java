@@ -64,8 +64,8 @@ final class RememberMe implements RememberMeServices {
       return services().autoLogin(request, response); // Spring deletes a malformed cookie.
     }
     request.getSession(false); // This finds out whether the request is late.
-    RememberedLogin login = prepareLogin(new RememberedLogin.Context(
-        backend, format, request, response), cookie);
+    var context = new RememberedLogin.Context(backend, format, request, response);
+    RememberedLogin login = prepareLogin(context, cookie);
     if (login == null) {
       refuseCookie(request, response);
       return null;
@@ -109,7 +109,7 @@ final class RememberMe implements RememberMeServices {
   /** Whether a device's login was removed through a listing, which its browser has yet to see. */
   private boolean hasPendingLogout(ListedId device) {
     Stored stored = Compat.ifAvailable(() -> backend.records().read(device, device.toString()));
-    return stored != null && CloakroomSession.unnamed(backend, stored).hasPendingLogout();
+    return stored != null && CloakroomSession.forInspection(backend, stored).hasPendingLogout();
   }
 
   /**

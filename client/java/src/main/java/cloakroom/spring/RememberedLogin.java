@@ -132,8 +132,10 @@ final class RememberedLogin {
   void resumeDevice(CloakroomSession session) {
     assert isAccepted() && session.isOwn() : "only an accepted cookie resumes a device";
     final Stored previous = session.stored();
-    Stored opened = openSession(session);
-    Stored resumed = opened == null ? null : copyAttributes(session, opened);
+    Stored resumed = openSession(session);
+    if (resumed != null) {
+      resumed = copyAttributes(session, resumed);
+    }
     close();
     if (resumed == null) {
       session.continueAs(unopenedSession());

@@ -20,7 +20,7 @@ import org.springframework.util.Assert;
  * error, it still has its changes and its new id, and the next save sends the command again.
  */
 final class Write {
-  /** What a save does to the session's user. A stored session may also get a new id. */
+  /** What a save does to the session. A change of its user may come with a new id. */
   private enum SaveKind {
     /** The first save of an anonymous session. */
     CREATE,
@@ -28,8 +28,11 @@ final class Write {
     /** The first save of a session that has a user. */
     CREATE_WITH_LOGIN,
 
-    /** A stored session keeps its user, or stays anonymous. */
+    /** A stored session keeps its id and its user, if it has one. */
     MERGE,
+
+    /** A stored session gets a new id, and keeps its user, if it has one. */
+    RENEW,
 
     /** A stored anonymous session gets a user. */
     LOG_IN,
@@ -67,8 +70,8 @@ final class Write {
     this.changes = changes;
     this.user = user;
     requestState = session.requestState();
-    kind = classifySave(read, user);
     hasNewId = read.isSaved() && !session.getId().equals(read.id());
+    kind = classifySave();
   }
 
   /** Works out what a save must send. */
@@ -82,12 +85,12 @@ final class Write {
     return new Write(backend, session, read, changes, user);
   }
 
-  private static SaveKind classifySave(Stored read, String user) {
+  private SaveKind classifySave() {
     if (!read.isSaved()) {
       return user.isEmpty() ? SaveKind.CREATE : SaveKind.CREATE_WITH_LOGIN;
     }
     if (user.equals(read.user())) {
-      return SaveKind.MERGE;
+      return hasNewId ? SaveKind.RENEW : SaveKind.MERGE;
     }
     if (!read.hasUser()) {
       return SaveKind.LOG_IN;
@@ -132,20 +135,19 @@ final class Write {
     return kind == SaveKind.CREATE;
   }
 
-  /** Sends the commands. Returns false if the session has ended, or has another request's id. */
+  /** Sends the commands. Returns false if the session has ended, or its id was replaced. */
   boolean send() {
     if (session.isListed()) {
       return updateListedSession();
     }
-    boolean hasNothingToSend =
-        kind == SaveKind.MERGE && changes.isEmpty() && !hasNewId && !session.needsExtending();
-    if (hasNothingToSend) {
+    if (hasNothingToSend()) {
       return true;
     }
     String handle = switch (kind) {
       case CREATE -> create();
       case CREATE_WITH_LOGIN -> startNewSession();
-      case MERGE -> hasNewId ? renew() : merge();
+      case MERGE -> merge();
+      case RENEW -> renew();
       case LOG_IN -> logIn();
       case SWITCH_USER -> switchUser();
       case REMOVE_USER -> removeUser();
@@ -160,6 +162,10 @@ final class Write {
     setStored(new Stored(session.getId(), handle, user, read.version(),
         session.getLastAccessedTime(), read.fieldsAfter(changes)));
     return true;
+  }
+
+  private boolean hasNothingToSend() {
+    return kind == SaveKind.MERGE && changes.isEmpty() && !session.needsExtending();
   }
 
   /** Stores a new anonymous session. */
