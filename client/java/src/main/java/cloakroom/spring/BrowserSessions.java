@@ -102,7 +102,7 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
 
   private Session open(RequestState requestState, Stored stored) {
     backend.expired().addMissingDigest(stored);
-    backend.events().known().remember(stored);
+    backend.events().known().track(stored);
     var session = new CloakroomSession(backend, requestState, stored);
     if (requestState.ownSession == null) {
       requestState.ownSession = session;

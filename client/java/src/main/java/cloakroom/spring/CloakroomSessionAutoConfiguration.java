@@ -6,6 +6,7 @@ import java.util.Objects;
 import java.util.Set;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
+import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.annotation.Qualifier;
@@ -61,8 +62,8 @@ public final class CloakroomSessionAutoConfiguration {
       ApplicationContext context, CloakroomSessionProperties properties,
       @SpringSessionRedisConnectionFactory ObjectProvider<RedisConnectionFactory> forSessions,
       ObjectProvider<RedisConnectionFactory> forAll) {
-    Assert.state(context.getBeanNamesForType(SessionRepository.class, true, false).length == 1
-        && !context.containsBean(ServletConfiguration.SPRINGS_OWN),
+    boolean isOnlyRepository = beanNamesOf(context, SessionRepository.class).length == 1;
+    Assert.state(isOnlyRepository && !context.containsBean(ServletConfiguration.SPRINGS_OWN),
         "cloakroom.session.namespace is set, but the application sets up Spring Session itself: "
         + "remove its @Enable...HttpSession annotation and its SessionRepository bean");
     this.context = context;
@@ -144,13 +145,21 @@ public final class CloakroomSessionAutoConfiguration {
         indexResolvers.getIfAvailable(PrincipalNameIndexResolver::new));
     Settings settings = new Customizers(context, factory)
         .applyTo(given, redisProperty("repository-type", String.class, ""));
-    OldKeys oldKeys = new OldKeys(properties.takeOver(), bytes(old.getIfAvailable(() -> factory)),
-        settings.keyPrefix(), serializer, settings::nameOf);
+    var oldRedis = templateForBytes(old.getIfAvailable(() -> factory));
+    OldKeys oldKeys = new OldKeys(properties.takeOver(), oldRedis, settings.keyPrefix(), serializer,
+        settings::nameOf);
     return new Backend(records, oldKeys, watcher, new ExpiredSessions(records, serializer),
         new RememberedDevices(records), serializer, settings);
   }
 
-  private static RedisTemplate<String, byte[]> bytes(RedisConnectionFactory factory) {
+  /** Returns the names of a type's beans, without creating any bean to find out its type. */
+  static String[] beanNamesOf(ListableBeanFactory beans, Class<?> type) {
+    boolean includeNonSingletons = true;
+    boolean allowEagerInit = false;
+    return beans.getBeanNamesForType(type, includeNonSingletons, allowEagerInit);
+  }
+
+  private static RedisTemplate<String, byte[]> templateForBytes(RedisConnectionFactory factory) {
     RedisTemplate<String, byte[]> template = new RedisTemplate<>();
     template.setConnectionFactory(factory);
     template.setDefaultSerializer(RedisSerializer.byteArray());

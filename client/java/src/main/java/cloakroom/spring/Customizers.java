@@ -1,10 +1,12 @@
 package cloakroom.spring;
 
+import static cloakroom.spring.CloakroomSessionAutoConfiguration.beanNamesOf;
+
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
-import java.util.function.Supplier;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.DirectFieldAccessor;
@@ -15,6 +17,7 @@ import org.springframework.data.redis.core.RedisTemplate;
 import org.springframework.session.FlushMode;
 import org.springframework.session.IndexResolver;
 import org.springframework.session.SaveMode;
+import org.springframework.session.Session;
 import org.springframework.session.SessionIdGenerator;
 import org.springframework.session.SessionRepository;
 import org.springframework.session.config.SessionRepositoryCustomizer;
@@ -29,22 +32,18 @@ import org.springframework.util.ClassUtils;
 record Customizers(ApplicationContext context, RedisConnectionFactory factory) {
   private static final Log LOG = LogFactory.getLog(Customizers.class);
 
-  /**
-   * Returns the settings after applying the customizers. If {@code repository-type} is not set, the
-   * repository type is inferred from the customizers.
-   */
-  Settings applyTo(Settings settings, String repositoryType) {
-    var unused = new TreeSet<>(
-        List.of(context.getBeanNamesForType(SessionRepositoryCustomizer.class, true, false)));
-    if (!unused.isEmpty() && ClassUtils.isPresent(
-        "org.springframework.session.data.redis.RedisSessionRepository",
-        context.getClassLoader())) {
-      boolean isIndexed = repositoryType.isEmpty()
-          ? context.getBeanNamesForType(typeOf(false)).length == 0
-          : repositoryType.equalsIgnoreCase("indexed");
+  /** Spring's two Redis repositories. A customizer is written for one of them. */
+  private enum RepositoryType { DEFAULT, INDEXED }
+
+  /** Returns the settings after applying the customizers, and warns of those that do not apply. */
+  Settings applyTo(Settings given, String repositoryTypeProperty) {
+    var unused = new TreeSet<>(List.of(beanNamesOf(context, SessionRepositoryCustomizer.class)));
+    Settings settings = given;
+    if (!unused.isEmpty() && hasRedisRepositories()) {
+      RepositoryType type = repositoryType(repositoryTypeProperty);
       try {
-        settings = customize(settings, isIndexed);
-        unused.removeAll(List.of(context.getBeanNamesForType(typeOf(isIndexed))));
+        settings = customize(given, type);
+        unused.removeAll(List.of(context.getBeanNamesForType(customizerOf(type))));
       } catch (RuntimeException error) {
         LOG.warn("A SessionRepositoryCustomizer has failed", error);
       }
@@ -53,46 +52,97 @@ record Customizers(ApplicationContext context, RedisConnectionFactory factory) {
     return settings;
   }
 
-  private static ResolvableType typeOf(boolean isIndexed) {
-    return ResolvableType.forClassWithGenerics(SessionRepositoryCustomizer.class,
-        isIndexed ? RedisIndexedSessionRepository.class : RedisSessionRepository.class);
+  private boolean hasRedisRepositories() {
+    return ClassUtils.isPresent(
+        "org.springframework.session.data.redis.RedisSessionRepository", context.getClassLoader());
+  }
+
+  /** If {@code repository-type} is not set, the type is inferred from the customizers. */
+  private RepositoryType repositoryType(String property) {
+    if (!property.isEmpty()) {
+      return property.equalsIgnoreCase("indexed") ? RepositoryType.INDEXED : RepositoryType.DEFAULT;
+    }
+    String[] forDefault = context.getBeanNamesForType(customizerOf(RepositoryType.DEFAULT));
+    return forDefault.length > 0 ? RepositoryType.DEFAULT : RepositoryType.INDEXED;
+  }
+
+  private static ResolvableType customizerOf(RepositoryType type) {
+    Class<?> repository = type == RepositoryType.INDEXED
+        ? RedisIndexedSessionRepository.class : RedisSessionRepository.class;
+    return ResolvableType.forClassWithGenerics(SessionRepositoryCustomizer.class, repository);
   }
 
   @SuppressWarnings({"unchecked", "rawtypes"})
-  private Settings customize(Settings given, boolean isIndexed) {
+  private Settings customize(Settings given, RepositoryType type) {
     var redis = new RedisTemplate<String, Object>();
     redis.setConnectionFactory(factory);
     redis.afterPropertiesSet();
-    Object repository = isIndexed
-        ? (Object) new RedisIndexedSessionRepository(redis) : new RedisSessionRepository(redis);
+    Object repository = newRepository(type, redis);
     var fields = new DirectFieldAccessor(repository);
-    String prefix = isIndexed ? "namespace" : "keyNamespace";
-    fields.setPropertyValues(Map.of("defaultMaxInactiveInterval", given.timeout(),
-        "flushMode", given.flushMode(), "saveMode", given.saveMode(), prefix, given.keyPrefix(),
-        "sessionIdGenerator", given.ids()));
-    if (isIndexed) {
-      fields.setPropertyValue("indexResolver", given.indexes());
-    }
-    Supplier<Map<String, Object>> unsupported = () -> Map.of(
-        "setRedisSessionMapper", fields.getPropertyValue("redisSessionMapper"),
-        "setExpirationStore", isIndexed ? fields.getPropertyValue("expirationStore") : "",
-        "setDefaultSerializer", isIndexed ? fields.getPropertyValue("defaultSerializer") : "",
-        "setCleanupCron", isIndexed ? fields.getPropertyValue("cleanupCron") : "",
-        "setDatabase", isIndexed ? fields.getPropertyValue("database") : "",
-        "setApplicationEventPublisher", isIndexed ? fields.getPropertyValue("eventPublisher") : "",
-        "setHashValueSerializer", redis.getHashValueSerializer());
-    Map<String, Object> before = unsupported.get();
-    context.<SessionRepositoryCustomizer>getBeanProvider(typeOf(isIndexed)).orderedStream()
+    writeSettings(fields, type, given);
+    Map<String, Object> before = ignoredSettings(fields, type, redis);
+    context.<SessionRepositoryCustomizer>getBeanProvider(customizerOf(type)).orderedStream()
         .forEach(customizer -> customizer.customize((SessionRepository) repository));
-    unsupported.get().forEach((call, value) -> {
-      if (!value.equals(before.get(call))) {
-        LOG.warn("Cloakroom ignores " + call + " in a SessionRepositoryCustomizer");
+    ignoredSettings(fields, type, redis).forEach((setter, value) -> {
+      if (!value.equals(before.get(setter))) {
+        LOG.warn("Cloakroom ignores " + setter + " in a SessionRepositoryCustomizer");
       }
     });
+    return readSettings(fields, type, given);
+  }
+
+  /** Returns an Object, so that this class loads even if Spring's repositories are missing. */
+  private static Object newRepository(RepositoryType type, RedisTemplate<String, Object> redis) {
+    if (type == RepositoryType.INDEXED) {
+      return new RedisIndexedSessionRepository(redis);
+    }
+    return new RedisSessionRepository(redis);
+  }
+
+  private static void writeSettings(
+      DirectFieldAccessor fields, RepositoryType type, Settings settings) {
+    fields.setPropertyValue("defaultMaxInactiveInterval", settings.timeout());
+    fields.setPropertyValue("flushMode", settings.flushMode());
+    fields.setPropertyValue("saveMode", settings.saveMode());
+    fields.setPropertyValue(keyPrefixField(type), settings.keyPrefix());
+    fields.setPropertyValue("sessionIdGenerator", settings.ids());
+    if (type == RepositoryType.INDEXED) {
+      fields.setPropertyValue("indexResolver", settings.indexes());
+    }
+  }
+
+  @SuppressWarnings("unchecked")
+  private static Settings readSettings(
+      DirectFieldAccessor fields, RepositoryType type, Settings given) {
+    IndexResolver<Session> indexes = given.indexes();
+    if (type == RepositoryType.INDEXED) {
+      indexes = (IndexResolver<Session>) fields.getPropertyValue("indexResolver");
+    }
     return new Settings((Duration) fields.getPropertyValue("defaultMaxInactiveInterval"),
         (FlushMode) fields.getPropertyValue("flushMode"),
-        (SaveMode) fields.getPropertyValue("saveMode"), (String) fields.getPropertyValue(prefix),
-        (SessionIdGenerator) fields.getPropertyValue("sessionIdGenerator"),
-        isIndexed ? (IndexResolver) fields.getPropertyValue("indexResolver") : given.indexes());
+        (SaveMode) fields.getPropertyValue("saveMode"),
+        (String) fields.getPropertyValue(keyPrefixField(type)),
+        (SessionIdGenerator) fields.getPropertyValue("sessionIdGenerator"), indexes);
+  }
+
+  private static String keyPrefixField(RepositoryType type) {
+    return type == RepositoryType.INDEXED ? "namespace" : "keyNamespace";
+  }
+
+  /** Returns the values that have no effect on the store, each under the name of its setter. */
+  private static Map<String, Object> ignoredSettings(
+      DirectFieldAccessor fields, RepositoryType type, RedisTemplate<String, Object> redis) {
+    Map<String, Object> values = new HashMap<>(Map.of(
+        "setRedisSessionMapper", fields.getPropertyValue("redisSessionMapper"),
+        "setHashValueSerializer", redis.getHashValueSerializer()));
+    if (type == RepositoryType.INDEXED) {
+      values.putAll(Map.of(
+          "setExpirationStore", fields.getPropertyValue("expirationStore"),
+          "setDefaultSerializer", fields.getPropertyValue("defaultSerializer"),
+          "setCleanupCron", fields.getPropertyValue("cleanupCron"),
+          "setDatabase", fields.getPropertyValue("database"),
+          "setApplicationEventPublisher", fields.getPropertyValue("eventPublisher")));
+    }
+    return values;
   }
 }

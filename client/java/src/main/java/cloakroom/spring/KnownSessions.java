@@ -1,10 +1,13 @@
 package cloakroom.spring;
 
+import static cloakroom.spring.CloakroomSessionAutoConfiguration.beanNamesOf;
+
 import jakarta.servlet.http.HttpSessionListener;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.context.ApplicationListener;
 import org.springframework.context.event.ApplicationListenerMethodAdapter;
 import org.springframework.context.event.GenericApplicationListenerAdapter;
@@ -53,18 +56,27 @@ final class KnownSessions {
 
   /** Whether the application has listeners for ended sessions. */
   static boolean areNeededBy(AbstractApplicationContext context) {
-    var beans = context.getBeanFactory();
-    // The event type of a lambda listener is only available from its bean definition.
-    boolean hasBean = Stream.of(beans.getBeanNamesForType(ApplicationListener.class, true, false))
+    return hasListenerBean(context.getBeanFactory())
+        || context.getApplicationListeners().stream().anyMatch(KnownSessions::hearsEnds)
+        || hasServletListener(context);
+  }
+
+  /** The event type of a lambda listener is only available from its bean definition. */
+  private static boolean hasListenerBean(ConfigurableListableBeanFactory beans) {
+    return Stream.of(beanNamesOf(beans, ApplicationListener.class))
         .filter(beans::containsBeanDefinition)
         .map(name -> beans.getMergedBeanDefinition(name).getResolvableType())
         .filter(type -> type.toClass() != SessionEventHttpSessionListenerAdapter.class)
         .map(type -> type.as(ApplicationListener.class).getGeneric().toClass())
         .anyMatch(event -> event == AbstractSessionEvent.class
             || SessionDestroyedEvent.class.isAssignableFrom(event));
-    return hasBean || context.getApplicationListeners().stream().anyMatch(KnownSessions::hearsEnds)
-        || (context.containsBean("sessionEventHttpSessionListenerAdapter")
-            && beans.getBeanNamesForType(HttpSessionListener.class, true, false).length > 0);
+  }
+
+  private static boolean hasServletListener(AbstractApplicationContext context) {
+    if (!context.containsBean("sessionEventHttpSessionListenerAdapter")) {
+      return false;
+    }
+    return beanNamesOf(context.getBeanFactory(), HttpSessionListener.class).length > 0;
   }
 
   /**
@@ -91,24 +103,37 @@ final class KnownSessions {
    * Caches a session. Once the cache is full, anonymous sessions are skipped, and logged-in
    * sessions are cached without their attributes.
    */
-  void remember(Stored stored) {
+  void track(Stored stored) {
     if (!isEnabled() || stored.isExpiredLogin()) {
       return;
     }
     long idleMs = 1000 * Records.secondsOf(stored.interval(backend.settings().timeout()));
     long size = ENTRY_BYTES
         + stored.fields().values().stream().mapToLong(value -> FIELD_BYTES + value.length).sum();
-    synchronized (this) {
-      forget(stored.handle());
-      ended.computeIfPresent(stored.handle(), (handle, id) -> id.equals(stored.id()) ? id : null);
-      boolean fits = bytes + size <= BYTES_MAX;
-      if (!hasEnded(stored.handle()) && (fits || !stored.user().isEmpty())) {
-        var known = fits ? new Known(stored, idleMs, size)
-            : new Known(stored.withFields(Map.of()), idleMs, ENTRY_BYTES);
-        byHandle.put(stored.handle(), known);
-        bytes += known.bytes();
-      }
+    put(new Known(stored, idleMs, size));
+  }
+
+  private synchronized void put(Known known) {
+    Stored stored = known.stored();
+    untrack(stored.handle());
+    String endedId = ended.get(stored.handle());
+    if (endedId != null && !endedId.equals(stored.id())) {
+      ended.remove(stored.handle()); // A remember cookie has resumed the device under a new id.
     }
+    if (hasEnded(stored.handle())) {
+      return; // A slow request has read the session before its end was published.
+    }
+    if (bytes + known.bytes() <= BYTES_MAX) {
+      add(known);
+    } else if (stored.hasUser()) {
+      add(new Known(stored.withFields(Map.of()), known.idleMs(), ENTRY_BYTES));
+    }
+  }
+
+  private void add(Known known) {
+    assert Thread.holdsLock(this) : "the map and its size change together";
+    byHandle.put(known.stored().handle(), known);
+    bytes += known.bytes();
   }
 
   synchronized Known get(String handle) {
@@ -119,15 +144,17 @@ final class KnownSessions {
     return byHandle.values().stream();
   }
 
-  synchronized void forget(String handle) {
+  synchronized void untrack(String handle) {
     Known known = byHandle.remove(handle);
-    bytes -= known == null ? 0 : known.bytes();
+    if (known != null) {
+      bytes -= known.bytes();
+    }
   }
 
   /** Marks a session as ended. Only the first caller gets true, and publishes the event. */
-  synchronized boolean end(String handle) {
+  synchronized boolean markEnded(String handle) {
     final Known last = get(handle);
-    forget(handle);
+    untrack(handle);
     if (!isEnabled() || hasEnded(handle)) {
       return false;
     }
@@ -146,12 +173,12 @@ final class KnownSessions {
   synchronized void restore(String handle, Known known) {
     ended.remove(handle);
     if (known != null) {
-      remember(known.stored());
+      track(known.stored());
     }
   }
 
   /** Builds the ended session that an event passes to its listeners. */
-  Session ended(Stored stored) {
+  Session endedSession(Stored stored) {
     var session = CloakroomSession.named(backend, stored, stored.user());
     session.markEndedElsewhere();
     return session;

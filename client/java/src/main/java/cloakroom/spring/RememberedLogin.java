@@ -256,7 +256,7 @@ final class RememberedLogin {
       return;
     }
     // Publish no end event: to Spring, this is still the same session.
-    backend.events().known().end(previous.handle());
+    backend.events().known().markEnded(previous.handle());
     backend.oldKeys().delete(previous.id());
     backend.records().destroy(previous.id());
     RequestState.current().idsWithoutSession.add(previous.id());

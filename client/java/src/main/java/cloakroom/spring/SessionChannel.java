@@ -4,6 +4,9 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import java.util.regex.MatchResult;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.springframework.data.redis.connection.Message;
 import org.springframework.data.redis.connection.MessageListener;
 import org.springframework.data.redis.connection.RedisConnection;
@@ -22,6 +25,51 @@ import redis.clients.jedis.UnifiedJedis;
 record SessionChannel(
     Commands commands, Runnable onSubscribed, Consumer<String> onText,
     CompletableFuture<Void> closed) implements MessageListener, SubscriptionListener {
+  /** The JSON message that reports an ended login. The application need not have a JSON library. */
+  record End(String escapedUser, String handle, String reason) {
+    /** Quotes in a user name are escaped, so a name cannot be mistaken for a JSON key. */
+    private static final Pattern MESSAGE = Pattern.compile(
+        "\"event\":\"end\".*?\"user\":\"((?:[^\"\\\\]++|\\\\.)*+)\""
+        + ".*\"handle\":\"([\\w-]+)\".*\"reason\":\"(\\w+)\"", Pattern.DOTALL);
+
+    private static final Pattern ESCAPE = Pattern.compile("\\\\(?:u(....)|(.))");
+
+    /** Returns null for any other message. */
+    static End parse(String message) {
+      Matcher parts = MESSAGE.matcher(message);
+      if (!parts.find()) {
+        return null;
+      }
+      return new End(parts.group(1), parts.group(2), parts.group(3));
+    }
+
+    String user() {
+      return ESCAPE.matcher(escapedUser)
+          .replaceAll(escape -> Matcher.quoteReplacement(unescape(escape)));
+    }
+
+    private static String unescape(MatchResult escape) {
+      String hexCode = escape.group(1);
+      if (hexCode == null) {
+        return escape.group().translateEscapes();
+      }
+      return Character.toString(Integer.parseInt(hexCode, 16));
+    }
+
+    boolean isExpiry() {
+      return reason.equals("idle") || reason.equals("absolute");
+    }
+
+    boolean isLogout() {
+      return reason.equals("logout");
+    }
+  }
+
+  /** Whether the server asks subscribers to check their sessions, as after REVOKEALL. */
+  static boolean asksForCheck(String message) {
+    return message.contains("\"event\":\"check\"");
+  }
+
   /** Blocks until the subscription is closed or has failed. */
   void listen() {
     String name = "__sessions__:" + commands.namespace();
@@ -67,12 +115,16 @@ record SessionChannel(
           ((Jedis) client).subscribe(listener, name);
         }
       } finally {
-        listener.setListening(false);
+        listener.markStopped();
       }
     }
 
-    private synchronized void setListening(boolean isListening) {
-      this.isListening = isListening;
+    private synchronized void markListening() {
+      isListening = true;
+    }
+
+    private synchronized void markStopped() {
+      isListening = false;
     }
 
     private synchronized void close() {
@@ -83,7 +135,7 @@ record SessionChannel(
 
     @Override
     public void onSubscribe(String name, int count) {
-      setListening(true);
+      markListening();
       channel.closed().thenRun(this::close);
       channel.onSubscribed().run();
     }

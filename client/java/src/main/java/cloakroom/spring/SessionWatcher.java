@@ -12,13 +12,9 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
-import java.util.function.BiFunction;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
-import java.util.function.Function;
 import java.util.function.LongSupplier;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.context.ApplicationEventPublisher;
@@ -40,23 +36,28 @@ public class SessionWatcher implements SmartLifecycle {
   private static final Log LOG = LogFactory.getLog(SessionWatcher.class);
   private static final int CHECKS_MAX = 1000;
   private static final long TICK_MS = 1000;
+
+  /** The server also reports this mark for the sessions of a shard that does not answer. */
+  private static final long UNKNOWN_MARK = 0;
+
   private static final SimpleAsyncTaskExecutor THREADS = new SimpleAsyncTaskExecutor("cloakroom-");
 
   static {
     THREADS.setDaemon(true);
   }
 
-  /**
-   * Matches the JSON message that reports an ended session. Quotes in a user name are escaped, so a
-   * name cannot be mistaken for a JSON key.
-   */
-  private static final Pattern END = Pattern.compile(
-      "\"event\":\"end\".*?\"user\":\"((?:[^\"\\\\]++|\\\\.)*+)\""
-      + ".*\"handle\":\"([\\w-]+)\".*\"reason\":\"(\\w+)\"", Pattern.DOTALL);
+  /** The event that reports the end of a session. */
+  private enum EndEvent {
+    DELETED,
+    EXPIRED,
 
-  private static final Pattern ESCAPE = Pattern.compile("\\\\(?:u(....)|(.))");
+    /** For an end whose reason is unknown. */
+    DESTROYED;
 
-  private interface Kind extends BiFunction<Object, Session, AbstractSessionEvent> {}
+    static EndEvent likelyFor(KnownSessions.Known last) {
+      return last.mayHaveExpired() ? EXPIRED : DELETED;
+    }
+  }
 
   /** The open sockets of one session id, and the session's handle, which survives id changes. */
   private static final class Watch {
@@ -64,22 +65,31 @@ public class SessionWatcher implements SmartLifecycle {
     String user = "";
     String handle;
 
-    /** The session's mark, which changes when a "remember me" cookie resumes it, or 0. */
-    long mark;
+    /** The session's mark, which changes when a remember cookie resumes it. */
+    long mark = UNKNOWN_MARK;
   }
 
-  /** A session to check. The mark 0 is unknown, both here and in the server's reply. */
-  private record Watched(String user, String handle, long mark) {
-    boolean hasEnded(Reply now) {
-      return now.isNil() || (mark != 0 && now.number() != 0 && now.number() != mark);
+  /** A user's session to check, and what to do if it has ended. */
+  private record Check(String user, String handle, long mark, Runnable onEnd) {
+    boolean hasEnded(Reply markNow) {
+      if (markNow.isNil()) {
+        return true;
+      }
+      boolean areBothKnown = mark != UNKNOWN_MARK && markNow.number() != UNKNOWN_MARK;
+      return areBothKnown && markNow.number() != mark;
     }
   }
 
   private final Records records;
   private final ApplicationEventPublisher publisher;
   private final Duration checkEvery;
+
+  /** The sessions that have open sockets in this process, by id. */
   private final Map<String, Watch> watches = new ConcurrentHashMap<>();
+
+  /** The sessions whose ends the application's listeners must hear of. */
   private final KnownSessions known = new KnownSessions();
+
   private volatile CompletableFuture<Void> channelClosed = CompletableFuture.completedFuture(null);
   private volatile ScheduledThreadPoolExecutor thread = newThread();
   private volatile boolean isRunning;
@@ -111,17 +121,15 @@ public class SessionWatcher implements SmartLifecycle {
   /** Runs a delete command, and publishes an event if it deleted the session. */
   void deleting(Session given, String handle, LongSupplier command) {
     KnownSessions.Known last = known.get(handle);
-    Session session = last == null || ListedId.parse(given.getId()) == null ? given
-        : known.ended(given instanceof CloakroomSession read
-            ? read.stored().withId(last.stored().id()) : last.stored());
+    Session session = withRealId(given, last);
     // Stop tracking the session first, or the channel's message would cause a duplicate event.
     Watch watch = watches.remove(session.getId());
-    boolean isFirst = known.end(handle);
+    boolean wasMarkedHere = known.markEnded(handle);
     long count;
     try {
       count = command.getAsLong();
     } catch (RuntimeException error) {
-      if (isFirst) {
+      if (wasMarkedHere) {
         known.restore(handle, last);
       }
       if (watch != null) {
@@ -130,25 +138,36 @@ public class SessionWatcher implements SmartLifecycle {
       throw error;
     }
     if (count > 0 || watch != null) {
-      publish(new SessionDeletedEvent(this, session));
-    } else if (isFirst) {
+      publishEnd(EndEvent.DELETED, session);
+    } else if (wasMarkedHere) {
       // Keep tracking the session, so that the next check finds out if it ended or was renewed.
       known.restore(handle, last);
     }
   }
 
+  /** Gives a listed session the id under which this process has served it, if it has. */
+  private Session withRealId(Session given, KnownSessions.Known last) {
+    if (last == null || ListedId.parse(given.getId()) == null) {
+      return given;
+    }
+    if (given instanceof CloakroomSession listed) {
+      return known.endedSession(listed.stored().withId(last.stored().id()));
+    }
+    return known.endedSession(last.stored());
+  }
+
   /** Tells listeners that a remembered device has a new session in place of its earlier one. */
   void publishResumed(CloakroomSession session, Stored previous) {
     KnownSessions.Known last = known.get(session.stored().handle());
-    boolean isKnown = last != null && last.stored().id().equals(session.getId());
-    if (last != null && !isKnown) {
-      boolean isFirst = known.end(last.stored().handle());
+    boolean wasResumedByOtherTab = last != null && last.stored().id().equals(session.getId());
+    if (last != null && !wasResumedByOtherTab) {
+      boolean isFirst = known.markEnded(last.stored().handle());
       if (isFirst) {
-        publish(kindOf(last.mayHaveExpired()).apply(this, known.ended(last.stored())));
+        publishEnd(EndEvent.likelyFor(last), known.endedSession(last.stored()));
       }
     }
-    known.remember(session.stored());
-    if (!previous.isSaved() && !isKnown) {
+    known.track(session.stored());
+    if (!previous.isSaved() && !wasResumedByOtherTab) {
       publish(new SessionCreatedEvent(this, session));
     }
   }
@@ -161,38 +180,55 @@ public class SessionWatcher implements SmartLifecycle {
     }
   }
 
-  private static Session stub(String id, String user) {
+  private void publishEnd(EndEvent kind, Session session) {
+    AbstractSessionEvent event = switch (kind) {
+      case DELETED -> new SessionDeletedEvent(this, session);
+      case EXPIRED -> new SessionExpiredEvent(this, session);
+      case DESTROYED -> new SessionDestroyedEvent(this, session);
+    };
+    publish(event);
+  }
+
+  private static Session stubOf(String id, String user) {
     Session stub = new MapSession(id);
     stub.setAttribute(PRINCIPAL_NAME_INDEX_NAME, user.isEmpty() ? null : user);
     return stub;
   }
 
-  private void end(String id, Watch watch, Kind kind) {
-    if (watches.remove(id, watch)) {
-      KnownSessions.Known last = known.get(watch.handle);
-      boolean isKnown = last != null && last.stored().id().equals(id) && known.end(watch.handle);
-      publish(kind.apply(this, isKnown ? known.ended(last.stored()) : stub(id, watch.user)));
+  /** Publishes the end of a session that has sockets, unless another thread just has. */
+  private void endWatched(String id, Watch watch, EndEvent kind) {
+    boolean wasWatched = watches.remove(id, watch);
+    if (!wasWatched) {
+      return;
     }
+    Session session = stubOf(id, watch.user);
+    KnownSessions.Known last = known.get(watch.handle);
+    if (last != null && last.stored().id().equals(id)) {
+      boolean isFirst = known.markEnded(watch.handle);
+      if (isFirst) {
+        session = known.endedSession(last.stored());
+      }
+    }
+    publishEnd(kind, session);
   }
 
   /**
-   * Publishes an event for an ended session. No event is published if the session {@code next}
-   * continues under the same id, because Spring has no event for a logout that keeps the session.
+   * Publishes the end of a known session. No event is published if another session continues under
+   * the same id, because Spring has no event for a logout that keeps the session.
+   *
+   * @param successor the session that the id opens now, or null
    */
-  private void end(Stored stored, Stored next, boolean hasExpired) {
-    if (!known.end(stored.handle())) {
+  private void endKnown(Stored stored, Stored successor, EndEvent kind) {
+    boolean isFirst = known.markEnded(stored.handle());
+    if (!isFirst) {
       return;
     }
-    if (next != null && !next.isExpiredLogin()) {
-      known.remember(next);
-    } else {
-      watches.remove(stored.id());
-      publish(kindOf(hasExpired).apply(this, known.ended(stored)));
+    if (successor != null && !successor.isExpiredLogin()) {
+      known.track(successor);
+      return;
     }
-  }
-
-  private static Kind kindOf(boolean hasExpired) {
-    return hasExpired ? SessionExpiredEvent::new : SessionDeletedEvent::new;
+    watches.remove(stored.id());
+    publishEnd(kind, known.endedSession(stored));
   }
 
   /** Reads sessions that are about to expire: other processes may have used or changed them. */
@@ -204,86 +240,109 @@ public class SessionWatcher implements SmartLifecycle {
   private void refresh(KnownSessions.Known last) {
     Stored old = last.stored();
     Records.Lookup found = records.lookUp(old.id());
-    Stored now = found.stored();
     if (known.get(old.handle()) != last) {
-      return; // A request has used the session in the meantime.
+      return; // A request has used the session during the lookup, so the reply may be out of date.
     }
-    boolean isRenewed = found.wasReplaced();
-    if (now != null && !isRenewed && now.handle().equals(old.handle())) {
-      known.remember(now);
-    } else if (!old.user().isEmpty()
-        && !records.marks(List.of(List.of(old.user(), old.handle()))).get(0).isNil()) {
-      known.remember(
-          new Stored(old.id(), old.handle(), old.user(), 0, Instant.now(), old.fields()));
-    } else if (isRenewed) {
-      known.forget(old.handle());
+    Stored now = found.stored();
+    if (now != null && now.handle().equals(old.handle())) {
+      known.track(now);
+      return;
+    }
+    boolean livesUnderOtherId = isLiveLogin(old);
+    if (livesUnderOtherId) {
+      known.track(new Stored(old.id(), old.handle(), old.user(), 0, Instant.now(), old.fields()));
+    } else if (found.wasReplaced()) {
+      known.untrack(old.handle()); // It may go on under an id that this process cannot follow.
     } else {
-      end(old, now, last.mayHaveExpired());
+      endKnown(old, now, EndEvent.likelyFor(last));
     }
+  }
+
+  private boolean isLiveLogin(Stored stored) {
+    if (!stored.hasUser()) {
+      return false;
+    }
+    Reply mark = records.markOf(stored.user(), stored.handle());
+    return !mark.isNil();
   }
 
   /** Looks up a watched session by its id, which is the only way until its user is known. */
   private void lookUp(String id, Watch watch) {
-    if (watch.user.isEmpty()) {
-      Stored stored = records.peek(id);
-      if (stored == null) {
-        end(id, watch, SessionDestroyedEvent::new);
-      } else {
-        watch.user = stored.user();
-        watch.handle = stored.handle();
-        watch.mark = stored.user().isEmpty() ? 0 : markOf(stored);
-      }
+    if (!watch.user.isEmpty()) {
+      return;
+    }
+    Stored stored = records.peek(id);
+    if (stored == null) {
+      endWatched(id, watch, EndEvent.DESTROYED);
+      return;
+    }
+    watch.user = stored.user();
+    watch.handle = stored.handle();
+    if (stored.hasUser()) {
+      Reply mark = records.markOf(stored.user(), stored.handle());
+      watch.mark = mark.isNil() ? UNKNOWN_MARK : mark.number();
     }
   }
 
-  private long markOf(Stored stored) {
-    Reply mark = records.marks(List.of(List.of(stored.user(), stored.handle()))).get(0);
-    return mark.isNil() ? 0 : mark.number();
-  }
-
+  /** The periodic check. It finds the ends that the session channel has not reported. */
   private void checkAll() {
     watches.values().forEach(watch -> watch.sockets.removeIf(isOpen -> !isOpen.getAsBoolean()));
     watches.values().removeIf(watch -> watch.sockets.isEmpty());
     if (watches.isEmpty() && !known.isEnabled()) {
       return;
     }
-    check(watches.entrySet().stream().filter(each -> !each.getValue().user.isEmpty()).toList(),
-        each -> new Watched(each.getValue().user, each.getValue().handle, each.getValue().mark),
-        each -> end(each.getKey(), each.getValue(), SessionDestroyedEvent::new));
+    checkInBatches(watches.entrySet().stream().filter(each -> !each.getValue().user.isEmpty())
+        .map(each -> checkOfWatched(each.getKey(), each.getValue())).toList());
     attempt(() -> watches.forEach(this::lookUp));
-    check(known.all().filter(last -> !last.stored().user().isEmpty()).toList(),
-        last -> new Watched(last.stored().user(), last.stored().handle(), 0),
-        last -> end(last.stored(), records.peek(last.stored().id()), last.mayHaveExpired()));
+    checkInBatches(
+        known.all().filter(last -> last.stored().hasUser()).map(this::checkOfKnown).toList());
     subscribe();
   }
 
-  private <T> void check(List<T> all, Function<T, Watched> sessionOf, Consumer<T> onEnd) {
-    for (int from = 0; from < all.size(); from += CHECKS_MAX) {
-      List<T> batch = all.subList(from, Math.min(from + CHECKS_MAX, all.size()));
-      attempt(() -> {
-        List<Reply> marks = records.marks(batch.stream().map(sessionOf)
-            .map(each -> List.of(each.user(), each.handle())).toList());
-        for (int at = 0; at < batch.size(); at++) {
-          if (sessionOf.apply(batch.get(at)).hasEnded(marks.get(at))) {
-            onEnd.accept(batch.get(at));
-          }
-        }
-      });
+  private Check checkOfWatched(String id, Watch watch) {
+    return new Check(
+        watch.user, watch.handle, watch.mark, () -> endWatched(id, watch, EndEvent.DESTROYED));
+  }
+
+  private Check checkOfKnown(KnownSessions.Known last) {
+    Stored stored = last.stored();
+    return new Check(stored.user(), stored.handle(), UNKNOWN_MARK, () -> {
+      Stored successor = records.peek(stored.id());
+      endKnown(stored, successor, EndEvent.likelyFor(last));
+    });
+  }
+
+  private void checkInBatches(List<Check> checks) {
+    for (int from = 0; from < checks.size(); from += CHECKS_MAX) {
+      List<Check> batch = checks.subList(from, Math.min(from + CHECKS_MAX, checks.size()));
+      attempt(() -> check(batch));
+    }
+  }
+
+  private void check(List<Check> batch) {
+    List<Reply> marks =
+        records.marks(batch.stream().map(each -> List.of(each.user(), each.handle())).toList());
+    for (int at = 0; at < batch.size(); at++) {
+      if (batch.get(at).hasEnded(marks.get(at))) {
+        batch.get(at).onEnd().run();
+      }
     }
   }
 
   /** Subscribes to the session channel. The periodic check retries a failed subscription. */
   private void subscribe() {
-    if (channelClosed.isDone()) {
-      var channel = new SessionChannel(records.commands(),
-          () -> thread.execute(() -> attempt(this::checkAll)),
-          message -> thread.execute(() -> receive(message)), new CompletableFuture<>());
-      channelClosed = channel.closed();
-      THREADS.execute(() -> {
-        attempt(channel::listen);
-        channel.closed().complete(null);
-      });
+    if (!channelClosed.isDone()) {
+      return;
     }
+    Runnable onSubscribed = () -> thread.execute(() -> attempt(this::checkAll));
+    Consumer<String> onText = message -> thread.execute(() -> receive(message));
+    var closed = new CompletableFuture<Void>();
+    var channel = new SessionChannel(records.commands(), onSubscribed, onText, closed);
+    channelClosed = closed;
+    THREADS.execute(() -> {
+      attempt(channel::listen);
+      closed.complete(null);
+    });
   }
 
   /** Runs a step and logs errors. An error never ends a session, and the next check retries. */
@@ -300,38 +359,38 @@ public class SessionWatcher implements SmartLifecycle {
   }
 
   private void receive(String message) {
-    Matcher end = END.matcher(message);
-    if (end.find()) {
-      attempt(() -> receiveEnd(unescape(end.group(1)), end.group(2), end.group(3)));
-    } else if (message.contains("\"event\":\"check\"")) {
+    SessionChannel.End end = SessionChannel.End.parse(message);
+    if (end != null) {
+      attempt(() -> receiveEnd(end));
+    } else if (SessionChannel.asksForCheck(message)) {
       attempt(this::checkAll);
       attempt(() -> known.all().forEach(this::refresh));
     }
   }
 
-  private void receiveEnd(String user, String handle, String reason) {
-    boolean hasExpired = Set.of("idle", "absolute").contains(reason);
+  private void receiveEnd(SessionChannel.End end) {
+    String user = end.user();
+    String handle = end.handle();
+    EndEvent kind = end.isExpiry() ? EndEvent.EXPIRED : EndEvent.DELETED;
     watches.forEach((id, watch) -> {
       if (handle.equals(watch.handle)) {
-        end(id, watch, kindOf(hasExpired));
+        endWatched(id, watch, kind);
       }
     });
     KnownSessions.Known last = known.get(handle);
-    if (last != null) {
-      // Use the event's user, because the session may have logged in at another process.
-      Stored old = last.stored();
-      end(new Stored(old.id(), handle, user, 0, old.seen(), old.fields()),
-          reason.equals("logout") ? records.peek(old.id()) : null, hasExpired);
-    } else if (known.isEnabled() && !known.hasEnded(handle)) {
-      publish(kindOf(hasExpired).apply(this, stub(new ListedId(user, handle).toString(), user)));
+    if (last == null) {
+      if (known.isEnabled() && !known.hasEnded(handle)) {
+        publishEnd(kind, stubOf(new ListedId(user, handle).toString(), user));
+      }
+      return;
     }
-  }
-
-  /** Decodes the inside of a JSON string. The application need not have a JSON library. */
-  private static String unescape(String text) {
-    return ESCAPE.matcher(text).replaceAll(escape -> Matcher.quoteReplacement(
-        escape.group(1) == null ? escape.group().translateEscapes()
-            : Character.toString(Integer.parseInt(escape.group(1), 16))));
+    Stored old = last.stored();
+    Stored successor = null;
+    if (end.isLogout()) {
+      successor = records.peek(old.id()); // After a logout, the id may go on anonymously.
+    }
+    // Use the message's user, because the session may have logged in at another process.
+    endKnown(new Stored(old.id(), handle, user, 0, old.seen(), old.fields()), successor, kind);
   }
 
   private static ScheduledThreadPoolExecutor newThread() {

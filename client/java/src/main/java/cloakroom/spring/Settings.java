@@ -2,6 +2,7 @@ package cloakroom.spring;
 
 import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
 
+import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.HashSet;
@@ -34,13 +35,15 @@ record Settings(
   Set<Object> userAttributes() {
     Set<Object> names = new HashSet<>(Set.of(Security.CONTEXT, PRINCIPAL_NAME_INDEX_NAME));
     Session empty = new MapSession();
-    nameOf((Session) Proxy.newProxyInstance(Session.class.getClassLoader(),
-        new Class<?>[] {Session.class}, (proxy, method, args) -> {
-          if (args != null) {
-            names.add(args[0]);
-          }
-          return method.invoke(empty, args);
-        }));
+    InvocationHandler recordName = (proxy, method, args) -> {
+      if (args != null) {
+        names.add(args[0]);
+      }
+      return method.invoke(empty, args);
+    };
+    // Let the resolver look at an empty session, and record which attributes it asks for.
+    nameOf((Session) Proxy.newProxyInstance(
+        Session.class.getClassLoader(), new Class<?>[] {Session.class}, recordName));
     return names;
   }
 }

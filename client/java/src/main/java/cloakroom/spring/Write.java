@@ -157,7 +157,7 @@ final class Write {
     }
     if (read.isSaved() && !handle.equals(read.handle())) {
       // Publish no end event for the old handle: to Spring, this is still the same session.
-      backend.events().known().end(read.handle());
+      backend.events().known().markEnded(read.handle());
     }
     setStored(new Stored(session.getId(), handle, user, read.version(),
         session.getLastAccessedTime(), read.fieldsAfter(changes)));
@@ -309,7 +309,7 @@ final class Write {
 
   private void setStored(Stored stored) {
     session.setStored(stored);
-    backend.events().known().remember(stored);
+    backend.events().known().track(stored);
   }
 
   /** Ends the browser's earlier device first, so that it does not count toward a session limit. */
