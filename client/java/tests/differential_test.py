@@ -15,14 +15,14 @@ class WithCloakroom(ShopCase):
         return calls(Browser(self.app), list(call))[0]
 
     def test_repository_customizers_are_applied(self) -> None:
-        browser = self.visitor()
+        browser = self.anonymous()
         calls(browser, ["set", "cart", [1, 2]])
         calls(browser, ["shrink", "cart"])
         self.assertEqual(calls(browser, ["interval"], ["get", "cart"]), [3000, "[2]"])
         self.assertRegex(id_of(browser), "^custom-")
 
     def test_interval_of_zero_ends_the_session_and_leaves_its_cookie(self) -> None:
-        for browser in (Browser(self.app), self.visitor(), self.login()):
+        for browser in (Browser(self.app), self.anonymous(), self.login()):
             calls(browser, ["set", "cart", "4"], ["setInterval", 0])
             self.assertEqual(calls(browser, ["requested"], ["exists"]),
                              [[f"<id>{browser.cookie.partition('=')[2]}</id>", False], False])
@@ -58,7 +58,7 @@ class WithCloakroom(ShopCase):
     def test_listeners_get_the_id_and_the_attributes_of_an_ended_session(self) -> None:
         deleted = self.login()
         self.as_admin("Delete", *self.as_admin("List", self.name))
-        expiring = [self.visitor(), self.login(), self.login()]
+        expiring = [self.anonymous(), self.login(), self.login()]
         expiring[-1].get("/leave")
         for each in expiring:
             calls(each, ["setInterval", 1])
@@ -73,7 +73,7 @@ class WithCloakroom(ShopCase):
         self.assertEqual(browser.sees("cart"), (self.name, "4"))
 
     def test_principal_name_may_differ_in_each_request(self) -> None:
-        browser = self.visitor()
+        browser = self.anonymous()
         calls(browser, ["loginCustomer"])
         with browser.slow("/calls", calls=json.dumps([["wait"], ["set", "cart", "4"]])):
             calls(browser, ["assignAgain", CONTEXT])

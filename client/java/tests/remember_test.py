@@ -48,7 +48,7 @@ class Cases:
     def without_commands(self, error: bytes = b"-NOPERM no\r\n") -> AbstractContextManager[None]:
         return self.app.tap.calling(dict.fromkeys(COMMANDS, error).get)
 
-    def untied(self) -> Browser:
+    def unlinked(self) -> Browser:
         """A browser with the cookie that Spring issues by itself, as with version 0.5.0."""
         with self.without_commands():
             browser = self.remembered()
@@ -102,16 +102,16 @@ class Cases:
             self.assertEqual(thief.user, self.name)
         self.assertEqual((thief.user, self.handles()), (None, []))
 
-    def test_cookie_keeps_a_visitors_data_with_each_fixation_strategy(self) -> None:
+    def test_cookie_keeps_anonymous_data_with_each_fixation_strategy(self) -> None:
         self.policy("max", 1, "on-limit", "reject", "strict-login", "yes")
         for app in (self.app, self.variant("immediate+migrating+short-ids")):
-            self.name, browser = self.place.new_user(), self.visitor(app)
-            visitor = id_of(browser)
+            self.name, browser = self.place.new_user(), self.anonymous(app)
+            anonymous_id = id_of(browser)
             browser.other_cookies = self.remembered(app).other_cookies
             handles = self.handles()
             self.assertEqual([browser.sees("cart") for _ in range(2)], [(self.name, "3")] * 2)
             self.assertEqual(self.handles(), handles)
-            self.assertNotEqual(id_of(browser), visitor)
+            self.assertNotEqual(id_of(browser), anonymous_id)
             self.assertEqual(sign_in(restarted(browser), self.name), "/", "one device")
 
     def test_request_with_a_replaced_id_leaves_the_new_session_alone(self) -> None:
@@ -130,16 +130,16 @@ class Cases:
         self.login(app).get("/logout")
         self.assertEqual(laptop.user, self.name)
 
-    def test_untied_cookie_is_tied_at_its_next_use(self) -> None:
-        browser = self.untied()
+    def test_unlinked_cookie_is_linked_at_its_next_use(self) -> None:
+        browser = self.unlinked()
         self.assertEqual(browser.user, self.name)
         handles, browser = self.handles(), restarted(browser)
         self.assertEqual((browser.user, self.handles()), (self.name, handles))
         browser.copy().get("/logout")
         self.assertIsNone(browser.user)
 
-    def test_untied_cookie_ends_with_a_logout_everywhere(self) -> None:
-        browser = self.untied()
+    def test_unlinked_cookie_ends_with_a_logout_everywhere(self) -> None:
+        browser = self.unlinked()
         self.login().get("/end-all")
         self.assertEqual((browser.user, browser.other_cookies[COOKIE]), (None, ""))
         for name, line in browser.headers:
@@ -149,7 +149,7 @@ class Cases:
                 thief.status("/me")
         self.assertEqual(self.handles(), [])
 
-    def test_untied_cookie_survives_when_its_browser_ends_the_other_devices(self) -> None:
+    def test_unlinked_cookie_survives_when_its_browser_ends_the_other_devices(self) -> None:
         with self.without_commands():
             browser, other = self.remembered(), self.remembered()
         browser.get("/end-others")
@@ -168,13 +168,13 @@ class Cases:
     def test_error_of_the_store_is_no_dead_cookie(self) -> None:
         for browser, command in ((restarted(self.remembered()), b"SESSION.RESUME"),
                                  (restarted(self.remembered()), b"SESSION.SAVE"),
-                                 (self.untied(), b"SESSION.SAVE"),
-                                 (self.untied(), b"SESSION.REMEMBER")):
+                                 (self.unlinked(), b"SESSION.SAVE"),
+                                 (self.unlinked(), b"SESSION.REMEMBER")):
             with self.app.tap.calling({command: b"-OOM memory is full\r\n"}.get):
                 self.assertEqual(browser.status("/me"), 500)
             self.assertEqual(browser.user, self.name)
 
-    def test_cookie_is_tied_if_the_application_calls_the_services(self) -> None:
+    def test_cookie_is_linked_if_the_application_calls_the_services(self) -> None:
         browser = Browser(self.variant("own-login"))
         browser.get("/own-login", user=self.name, **{COOKIE: "on"})
         thief = restarted(browser)
@@ -205,11 +205,11 @@ class Signed(Cases, ShopCase):
             self.assertIsNone(with_tokens(self.app, [user, forged, *signature]).user)
         self.assertEqual(with_tokens(self.app, [user, expiry, *signature]).user, user)
 
-    def test_tabs_with_an_untied_cookie_are_one_device(self) -> None:
+    def test_tabs_with_an_unlinked_cookie_are_one_device(self) -> None:
         def is_one_device() -> bool:
             """The tabs can be too far apart, or on both sides of a change of their shared id."""
             self.name = self.place.new_user()
-            browser = self.untied()
+            browser = self.unlinked()
             tabs = [browser.copy() for _ in range(3)]
             self.assertEqual([each.user for each in tabs], [self.name] * 3)
             return len(self.handles()) == 1 and all(restarted(each).user for each in tabs)
@@ -217,12 +217,12 @@ class Signed(Cases, ShopCase):
         wait_for(is_one_device)
 
     def test_resuming_ends_the_earlier_session_for_sockets_and_listeners(self) -> None:
-        holder = self.variant("sockets", **{"cloakroom.session.check-every": "50ms"})
+        socket_app = self.variant("sockets", **{"cloakroom.session.check-every": "50ms"})
         browser = self.remembered(app := self.variant("events"))
-        with Stomp(browser.copy(holder)) as socket:
-            wait_for(lambda: b"SESSION.CHECK" in holder.tap.last)
-            checked = holder.tap.last[b"SESSION.CHECK"]
-            wait_for(lambda: holder.tap.last[b"SESSION.CHECK"] is not checked)
+        with Stomp(browser.copy(socket_app)) as socket:
+            wait_for(lambda: b"SESSION.CHECK" in socket_app.tap.last)
+            checked = socket_app.tap.last[b"SESSION.CHECK"]
+            wait_for(lambda: socket_app.tap.last[b"SESSION.CHECK"] is not checked)
             later = restarted(browser)
             self.assertEqual(later.user, self.name)
             socket.await_close()
@@ -230,7 +230,7 @@ class Signed(Cases, ShopCase):
         for each in (browser, later):
             self.assertEqual(ends_of(app, id_of(each)), [["SessionDeletedEvent", "null"]])
 
-    def test_start_warns_of_cookies_that_cannot_be_tied(self) -> None:
+    def test_start_warns_of_cookies_that_cannot_be_linked(self) -> None:
         self.place.call("ACL", "SETUSER", "shop", "on", ">x", "+@all", "allkeys", "allchannels",
                         f"ns:{NAMESPACE}", "-session.resume")
         account = {"spring.data.redis.username": "shop", "spring.data.redis.password": "x"}

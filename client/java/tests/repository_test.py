@@ -35,7 +35,7 @@ class Repository(ShopCase):
         self.assertTrue(extends(lambda: calls(Browser(self.app), ["Touch", id_of(browser)])))
 
     def test_max_inactive_interval_never_expires_if_negative_and_expires_if_zero(self) -> None:
-        browser = self.visitor()
+        browser = self.anonymous()
         calls(browser, ["setInterval", -1])
         sign_in(browser, self.name)
         with browser.slow("/set", key="cart", value="4"):
@@ -71,7 +71,7 @@ class Repository(ShopCase):
 
     def test_logout_that_ends_nothing_leaves_the_cookie_of_a_later_login(self) -> None:
         for then in ([], [["set", "flash", "bye"]]):
-            browser = self.visitor()
+            browser = self.anonymous()
             tab = browser.copy()
             with tab.slow("/calls", calls=json.dumps([["wait"], ["invalidate"], *then])):
                 browser.get("/login", user=self.name)
@@ -160,7 +160,7 @@ class Repository(ShopCase):
         self.assertEqual([each.sees("cart") for each in (browser, other)], [(self.name, "4")] * 2)
 
     def test_login_saves_attributes_changed_while_the_view_renders(self) -> None:
-        for browser in (Browser(self.app), self.visitor()):
+        for browser in (Browser(self.app), self.anonymous()):
             self.assertEqual(browser.status("/login-with-view", user=self.name), 200)
             self.assertEqual(browser.sees("cart"), (self.name, ["gift"]))
 

@@ -28,7 +28,7 @@ class Security(ShopCase):
     def test_session_limit_rejects_a_login_even_with_stable_listed_ids(self) -> None:
         app = self.other_app("jedis+limit+prevent",
                              settings={"cloakroom.session.stable-listed-ids": True})
-        first, second, third = self.login(app), self.login(app), self.visitor(app)
+        first, second, third = self.login(app), self.login(app), self.anonymous(app)
         self.assertEqual([sign_in(each, self.name) for each in (third, first)], [FAILED, "/"])
         self.assertEqual([each.user for each in (first, second, third)], [self.name] * 2 + [None])
         self.assertEqual(calls(first, ["List", self.name]), calls(third, ["List", self.name]))
@@ -69,7 +69,7 @@ class Security(ShopCase):
             self.login(app)
             self.place.call("SESSION.BLOCK", NAMESPACE, blocked)
             for user, error in ((self.name, "SessionLimit"), (blocked, "UserBlocked")):
-                for browser, cart in ((self.visitor(app), "3"), (Browser(app), None)):
+                for browser, cart in ((self.anonymous(app), "3"), (Browser(app), None)):
                     self.assertEqual(sign_in(browser, user, "&remember-me=on"), FAILED)
                     self.assertEqual(browser.sees("cart"), (None, cart))
                     status, body = browser.receive(browser.send("/login", user=user))
@@ -79,7 +79,7 @@ class Security(ShopCase):
 
     def test_password_check_begins_the_login_even_if_the_session_has_ended(self) -> None:
         """Another service resets the password, and the page then logs in with the new one."""
-        for browser in (self.visitor(), self.login()):
+        for browser in (self.anonymous(), self.login()):
             with browser.slow("/calls", calls=json.dumps([["wait"], ["authenticate", self.name]])):
                 self.place.call("BLPOP", "nothing", "0.01")
                 self.place.call("SESSION.REVOKE", NAMESPACE, self.name, "ALL")

@@ -136,8 +136,8 @@ class Resets(ShopCase):
         ages: list[int] = []
 
         def drop_first(name: bytes) -> None:
-            if b"AUTHAGE" in (words := self.app.tap.last[name]):
-                ages.append(int(words[words.index(b"AUTHAGE") + 1]))
+            if b"AUTHAGE" in (args := self.app.tap.last[name]):
+                ages.append(int(args[args.index(b"AUTHAGE") + 1]))
                 if len(ages) == 1:
                     self.place.call("BLPOP", "nothing", "0.01")
                     raise EOFError

@@ -71,20 +71,20 @@ class ShopCase(unittest.TestCase):
         for name, value in (POLICY | {"quantum-ms": 60000, "on-reuse": "count"}).items():
             self.policy(name, value)
 
-    def policy(self, *words: object) -> None:
-        self.place.call("SESSION.POLICY", NAMESPACE, "SET", *words)
+    def policy(self, *args: object) -> None:
+        self.place.call("SESSION.POLICY", NAMESPACE, "SET", *args)
 
     def other_app(self, client: str, mode: str = "cloakroom",
                   settings: dict[str, object] | None = None) -> App:
         return self.enterContext(start(self.place.port, client, mode, settings))
 
-    def visitor(self, app: App | None = None) -> Browser:
+    def anonymous(self, app: App | None = None) -> Browser:
         browser = Browser(app or self.app)
         browser.get("/set", key="cart", value="3")
         return browser
 
     def login(self, app: App | None = None) -> Browser:
-        browser = self.visitor(app)
+        browser = self.anonymous(app)
         self.assertEqual(sign_in(browser, self.name), "/")
         return browser
 

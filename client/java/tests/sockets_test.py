@@ -26,10 +26,10 @@ class Sockets(ShopCase):
     """Tests sockets that one process holds while another handles the logouts. By default, the first
     process polls so rarely that only a Pub/Sub message can close a socket."""
 
-    holder_client = "lettuce"
+    socket_client = "lettuce"
 
-    def holder(self, check_every: str = "1h") -> App:
-        return self.other_app(f"{self.holder_client}+sockets+events",
+    def socket_app(self, check_every: str = "1h") -> App:
+        return self.other_app(f"{self.socket_client}+sockets+events",
                               settings={"cloakroom.session.check-every": check_every})
 
     def connect(self, app: App) -> tuple[Browser, Stomp, str]:
@@ -48,7 +48,7 @@ class Sockets(ShopCase):
         socket.await_close()
 
     def test_session_end_closes_only_the_sockets_of_that_session(self) -> None:
-        app = self.holder()
+        app = self.socket_app()
         *_, bystander = self.connect(app)
         channel = f"__sessions__:{NAMESPACE}"
         wait_for(lambda: self.connect(app) and self.place.call("PUBSUB", "NUMSUB", channel)[1])
@@ -71,7 +71,7 @@ class Sockets(ShopCase):
         self.assertEqual(self.events(app, bystander), ["Destroyed"])
 
     def test_polling_recovers_lost_messages_and_closes_no_socket_on_errors(self) -> None:
-        app = self.holder("50ms")
+        app = self.socket_app("50ms")
         with app.tap.without_subscribers():
             (browser, socket, session_id), (*_, bystander) = self.connect(app), self.connect(app)
             errors = [b"-ERR out of order\r\n", b"-TRYAGAIN later\r\n"]
@@ -85,7 +85,7 @@ class Sockets(ShopCase):
 
 
 class SocketsWithJedis(Sockets):
-    holder_client = "jedis"
+    socket_client = "jedis"
 
 
 class Listeners(ShopCase):
@@ -95,7 +95,7 @@ class Listeners(ShopCase):
         self.name += ' "\\\n\x01é'
         app = self.other_app("jedis+events")
         wait_for(lambda: self.place.call("PUBSUB", "NUMSUB", f"__sessions__:{NAMESPACE}")[1] == 2)
-        unseen, seen = self.visitor(), self.visitor()
+        unseen, seen = self.anonymous(), self.anonymous()
         unseen.get("/login", user=self.name)
         listed, = calls(Browser(self.app), ["List", self.name])[0]
         seen.copy(app).get("/me")
@@ -115,7 +115,7 @@ class Listeners(ShopCase):
             wait_for(lambda: sign_in(Browser(app), self.name) == "/")
 
     def test_session_creation_and_deletion_notify_local_listeners(self) -> None:
-        browser = self.visitor()
+        browser = self.anonymous()
         session_id = id_of(browser)
         browser.get("/set", key="cart", value="4")
         browser.get("/logout")

@@ -16,13 +16,13 @@ class Events {
   private final List<List<String>> events = new CopyOnWriteArrayList<>();
 
   @EventListener
-  void note(AbstractSessionEvent event) {
+  void add(AbstractSessionEvent event) {
     events.add(List.of(event.getSessionId(), event.getClass().getSimpleName(),
         String.valueOf(event.getSession().<Object>getAttribute("cart"))));
   }
 
   @EventListener
-  void note(LogoutSuccessEvent event) {
+  void add(LogoutSuccessEvent event) {
     events.add(List.of(event.getAuthentication().getName(), "LogoutSuccessEvent", ""));
   }
 

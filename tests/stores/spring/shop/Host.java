@@ -58,13 +58,13 @@ public final class Host {
     String sessions = Host.class.getResource("/org/springframework/boot/session") == null
         ? "spring.session.redis." : "spring.session.data.redis.";
     all.put(sessions + "repository-type", "indexed");
-    for (String word : variables.get("STORE_CLIENT").toString().split("\\+")) {
-      switch (word) {
-        case "lettuce", "jedis" -> all.put("spring.data.redis.client-type", word);
-        case "immediate" -> all.put(sessions + "flush-mode", word);
-        case "always", "on_get_attribute" -> all.put(sessions + "save-mode", word);
+    for (String option : variables.get("STORE_CLIENT").toString().split("\\+")) {
+      switch (option) {
+        case "lettuce", "jedis" -> all.put("spring.data.redis.client-type", option);
+        case "immediate" -> all.put(sessions + "flush-mode", option);
+        case "always", "on_get_attribute" -> all.put(sessions + "save-mode", option);
         case "unindexed" -> all.put(sessions + "repository-type", "default");
-        default -> all.put("shop." + word, true);
+        default -> all.put("shop." + option, true);
       }
     }
     Object mode = variables.get("STORE_MODE");

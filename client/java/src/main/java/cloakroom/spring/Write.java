@@ -143,15 +143,7 @@ final class Write {
     if (hasNothingToSend()) {
       return true;
     }
-    String handle = switch (kind) {
-      case CREATE -> create();
-      case CREATE_WITH_LOGIN -> startNewSession();
-      case MERGE -> merge();
-      case RENEW -> renew();
-      case LOG_IN -> logIn();
-      case SWITCH_USER -> switchUser();
-      case REMOVE_USER -> removeUser();
-    };
+    String handle = runStep();
     if (handle == null) {
       return false;
     }
@@ -162,6 +154,18 @@ final class Write {
     setStored(new Stored(session.getId(), handle, user, read.version(),
         session.getLastAccessedTime(), read.fieldsAfter(changes)));
     return true;
+  }
+
+  private String runStep() {
+    return switch (kind) {
+      case CREATE -> create();
+      case CREATE_WITH_LOGIN -> startNewSession();
+      case MERGE -> merge();
+      case RENEW -> renew();
+      case LOG_IN -> logIn();
+      case SWITCH_USER -> switchUser();
+      case REMOVE_USER -> removeUser();
+    };
   }
 
   private boolean hasNothingToSend() {
