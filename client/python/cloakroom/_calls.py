@@ -36,7 +36,9 @@ class _Sessions(Sender):
     def get_session(self, token: str) -> Plan[Session | None]:
         """Reads and extends a session. Returns None if it is missing or fails device binding."""
         presented = presented_tokens(self.namespace)
-        checks = (yield from presented.checks(token)) if presented else []
+        checks: list[Arg] = []
+        if presented:
+            checks = yield from presented.checks(token)
         try:
             reply = yield ["SESSION.GET", token, "BRIEF", *checks, "NS", self.namespace]
         except WrongDevice:
@@ -67,8 +69,9 @@ class _Sessions(Sender):
         found: dict[str, Device] = {}
         cursor: str | None = "0"
         while cursor is not None:
-            page = read.page((yield ["SESSION.LIST", self.namespace, user, "CURSOR", cursor,
-                                     *option("CURRENT", current)]), read.device)
+            reply = yield ["SESSION.LIST", self.namespace, user, "CURSOR", cursor,
+                           *option("CURRENT", current)]
+            page = read.page(reply, read.device)
             found.update((each.handle, each) for each in page.items)
             cursor = page.cursor
         return list(found.values())
@@ -82,11 +85,11 @@ class _Sessions(Sender):
     def end_all_devices(self, user: Id, keep: str | None = None) -> Plan[int]:
         """Ends all of a user's sessions except the token `keep`. Returns how many have ended."""
         command = "SESSION.REVOKE", self.namespace, user, "ALL"
-        cores = [own._core for own in request_sessions(str(user))
-                 if own._client.namespace == self.namespace]
+        cores = [session._core for session in request_sessions(str(user))
+                 if session._client.namespace == self.namespace]
         for core in cores:
             if core.token != keep:
-                yield from core.read_before_revocation()
+                yield from core.prepare_for_revocation()
         spared = next((core for core in cores if core.token == keep), None)
         with recording_revocation(command):
             if spared:
@@ -170,7 +173,8 @@ class _Users(Sender):
     @call
     def delete_user(self, id: Id) -> Plan[bool]:
         """Deletes a user and ends their sessions. Returns False if there was no such user."""
-        with recording_revocation(command := ("USER.DELETE", self.namespace, id)):
+        command = "USER.DELETE", self.namespace, id
+        with recording_revocation(command):
             return bool((yield command))
 
     @call
@@ -211,7 +215,9 @@ class _Friends(Sender):
 
     @call
     def check_friends(self, user: Id, *others: Id) -> Plan[list[FriendState]]:
-        replies = (yield ["FRIEND.CHECK", self.namespace, user, *others]) if others else []
+        if not others:
+            return []
+        replies = yield ["FRIEND.CHECK", self.namespace, user, *others]
         return [read.state(reply) for reply in replies]
 
     @call
@@ -229,8 +235,9 @@ class _Friends(Sender):
     @call
     def clear_friends(self, user: Id) -> Plan[None]:
         """Removes all friendships and requests of a user, however many commands that takes."""
-        while (yield ["FRIEND.CLEAR", self.namespace, user]):
-            pass
+        has_more = True
+        while has_more:
+            has_more = yield ["FRIEND.CLEAR", self.namespace, user]
 
     @call
     def scan_friends(self, *, cursor: str | None = None,

@@ -45,7 +45,7 @@ class Watched:
     batch: object = None
     outage: asyncio.TimerHandle | None = None  # A timer that runs while a check is unanswered.
 
-    def settle(self) -> None:
+    def stop_outage_timer(self) -> None:
         if self.outage:
             self.outage.cancel()
         self.outage = None
@@ -74,7 +74,9 @@ class Checker:
     checker stops when no watched session is left."""
 
     def __init__(self, sender: Awaiting, check_every: float, max_outage: float) -> None:
-        self._sender, self._check_every, self._max_outage = sender, check_every, max_outage
+        self._sender = sender
+        self._check_every = check_every
+        self._max_outage = max_outage
         self.loop = asyncio.get_running_loop()
         self._by_handle: dict[bytes, set[Watched]] = {}
         self._due: set[Watched] = set()
@@ -94,7 +96,7 @@ class Checker:
         self._check_soon([watched])  # Check at once, in case the session has already ended.
 
     def remove(self, watched: Watched) -> None:
-        watched.settle()
+        watched.stop_outage_timer()
         if self._has(watched):
             self._by_handle[watched.handle].remove(watched)
             if not self._by_handle[watched.handle]:
@@ -112,7 +114,8 @@ class Checker:
             watched.on_end(reason)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        self._tasks.add(task := self.loop.create_task(work))
+        task = self.loop.create_task(work)
+        self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
     def _warn_once(self, command: str, error: Exception) -> None:
@@ -141,8 +144,10 @@ class Checker:
             misses = misses + 1 if probed and probed.outage else 0
             if misses == 1:
                 self._check_soon(self._all())
-            elif not misses and (probed := next(iter(self._all()), None)):
-                self._check_soon([probed])
+            elif misses == 0:
+                probed = next(iter(self._all()), None)
+                if probed:
+                    self._check_soon([probed])
 
     async def _expire(self) -> None:
         while self.running:
@@ -155,12 +160,12 @@ class Checker:
                     self._warn_once("SESSION.LIST", error)
 
     async def _end_unless_prolonged(self, watched: Watched, now: float) -> None:
-        _, devices = await self._sender.send("SESSION.LIST", self._sender.namespace, watched.user,
-                                           "COUNT", _DEVICES_MAX)
+        _, devices = await self._sender.send("SESSION.LIST", self._sender.namespace,
+                                             watched.user, "COUNT", _DEVICES_MAX)
         for device in map(named, devices):
             if device["handle"] == watched.handle:
-                noted = float(named(device["meta"]).get(VALID_UNTIL, 0))
-                watched.valid_until = max(watched.valid_until or 0, noted)
+                stored_end = float(named(device["meta"]).get(VALID_UNTIL, 0))
+                watched.valid_until = max(watched.valid_until or 0, stored_end)
                 if watched.valid_until < now:
                     self._end(watched, "ended")
 
@@ -173,7 +178,8 @@ class Checker:
                     groups.setdefault(each.audit[0], {})[each] = each.audit[1]
             for audit, group in groups.items():
                 try:
-                    for each, reason in zip(group, await audit(list(group.values()))):
+                    reasons = await audit(list(group.values()))
+                    for each, reason in zip(group, reasons):
                         if reason:
                             self._end(each, reason)
                 except Exception as error:
@@ -190,26 +196,37 @@ class Checker:
         self._check_soon(self._all())
 
     def _check_due(self) -> None:
-        due, self._due = list(filter(self._has, self._due)), set()
+        due = list(filter(self._has, self._due))
+        self._due = set()
         for start in range(0, len(due), _PAIRS_MAX):
             self._spawn(self._check(due[start:start + _PAIRS_MAX]))
 
     async def _check(self, batch: list[Watched]) -> None:
+        """Checks the sessions again and again, until each has an answer or is in a later batch."""
         for each in batch:
             each.batch = batch
-        while left := [each for each in batch if each.batch is batch and self._has(each)]:
-            for each in left:
-                each.outage = each.outage or self.loop.call_later(
-                    self._max_outage, self._end, each, "unavailable")
-            for each, mark in zip(left, await self._marks(left)):
-                if mark == _UNKNOWN:
-                    continue
-                each.settle()
-                if each.batch is batch:
-                    each.batch = None
-                if mark != each.mark:
-                    self._end(each, "ended" if mark is None else "reauth")
+        while pending := self._unanswered(batch):
+            for each in pending:
+                if not each.outage:
+                    each.outage = self.loop.call_later(self._max_outage, self._end, each,
+                                                       "unavailable")
+            marks = await self._marks(pending)
+            for each, mark in zip(pending, marks):
+                if mark != _UNKNOWN:
+                    self._apply_answer(each, mark, batch)
             await asyncio.sleep(min(_RETRY_S, self._max_outage / 4))
+
+    def _unanswered(self, batch: list[Watched]) -> list[Watched]:
+        return [each for each in batch if each.batch is batch and self._has(each)]
+
+    def _apply_answer(self, watched: Watched, mark: int | None, batch: list[Watched]) -> None:
+        watched.stop_outage_timer()
+        if watched.batch is batch:
+            watched.batch = None
+        if mark is None:
+            self._end(watched, "ended")
+        elif mark != watched.mark:
+            self._end(watched, "reauth")
 
     async def _marks(self, batch: list[Watched]) -> list[int | None]:
         command = check_command(self._sender.namespace, batch, "PARTIAL")
@@ -237,12 +254,14 @@ class Checker:
     async def _listen(self, client: Any, pubsub: Any) -> None:
         """Receives session events, and repeats SUBSCRIBE as a heartbeat. An unexpected confirmation
         means that redis-py has reconnected, so messages may have been lost."""
-        asked_at, confirmed = float("-inf"), True
+        asked_at = float("-inf")
+        confirmed = True
         while self.running:
             if time.monotonic() > asked_at + _REPLY_S:
                 if not confirmed:
                     raise TimeoutError(f"No reply within {_REPLY_S} s")
-                asked_at, confirmed = time.monotonic(), False
+                asked_at = time.monotonic()
+                confirmed = False
                 await without_blocking(client, pubsub.subscribe,
                                        f"__sessions__:{self._sender.namespace}")
             message = await without_blocking(client, lambda: pubsub.get_message(timeout=0.5))
@@ -250,7 +269,8 @@ class Checker:
                 if confirmed or not self._subscribed:
                     self._warned.clear()
                     self._check_all()
-                self._subscribed = confirmed = True
+                self._subscribed = True
+                confirmed = True
             elif message:
                 with contextlib.suppress(ValueError, LookupError, TypeError):
                     self._handle(json.loads(message["data"]))

@@ -78,19 +78,22 @@ class Codec:
                 del fields[key]
         return data
 
-    def fields(self, data: Data, old: Fields, old_prints: Fingerprints
+    def fields(self, data: Data, old: Fields, old_fingerprints: Fingerprints
                ) -> tuple[Fields, Fingerprints]:
         """Encodes the changed values. Unchanged values keep their stored bytes."""
-        fields, prints = {}, fingerprints(data)
+        fields = {}
+        new_fingerprints = fingerprints(data)
         for key, value in data.items():
-            if (before := old_prints.get(name := str(key))) is not None:
+            name = str(key)
+            before = old_fingerprints.get(name)
+            if before is not None:
                 # Equal numbers such as 1, 1.0 and True are serialized differently.
-                now = prints[name]
+                now = new_fingerprints[name]
                 is_same = now is before or (isinstance(now, (str, bytes)) and now == before)
             else:  # Compare re-encoded values, because decoding and encoding can change the bytes.
                 is_same = name in old and self.encode(value) == self.encode(self.decode(old[name]))
             fields[name] = old[name] if is_same else self.encode(value)
-        return fields, prints
+        return fields, new_fingerprints
 
     def portable(self, data: Data) -> Fields:
         """Encodes migrated data, skipping unsupported values. The old store may use pickle."""

@@ -1,5 +1,6 @@
-"""Tracks the current request's start time, and the users whose sessions it revoked. The server
-rejects a login from a request that began before a revocation, unless that request made it."""
+"""Tracks the current request's start time, and the users whose sessions it revoked. By the rule
+"a revocation refuses earlier logins", the server rejects a login from a request that began before a
+revocation, unless that request made it."""
 
 import contextlib
 import contextvars
@@ -22,7 +23,8 @@ class Context:
     _restarts: tuple[tuple[float, str | None], ...] = ()
 
     def __init__(self) -> None:
-        self._began, earlier = monotonic(), _current.get(None)
+        self._began = monotonic()
+        earlier = _current.get(None)
         # Revocations made through typed calls: the time, the namespace, and the user if any.
         self._revocations: _Revocations = earlier._revocations if earlier else ()
         _current.set(self)
@@ -58,12 +60,13 @@ def recording_revocation(command: Sequence[object]) -> Iterator[None]:
     try:
         yield
     finally:
-        _note(command)
+        _record_if_revocation(command)
 
 
-def _note(command: Sequence[object]) -> None:
+def _record_if_revocation(command: Sequence[object]) -> None:
     name, *args = (each.decode("utf-8", "surrogateescape") if isinstance(each, bytes)
-                    else str(each) for each in command[:4])
-    if name.upper() in _REVOKING and "HANDLE" not in map(str.upper, args[2:]):
+                   else str(each) for each in command[:4])
+    ends_one_device = "HANDLE" in map(str.upper, args[2:])
+    if name.upper() in _REVOKING and not ends_one_device:
         current = _current.get(None) or Context()
         current._revocations = *current._revocations[-_REVOCATIONS_MAX:], (monotonic(), args[:2])

@@ -17,13 +17,12 @@ _DIRECTIVE = re.compile(r'[^\s,"](?:[^,"]|"[^"]*")*')
 def needs_secure(name: str, attributes: Mapping[str, Any]) -> bool:
     """Whether the cookie requires Secure. Raises ValueError if browsers would reject it anyway."""
     lower = name.lower()
-    for is_unmet, demand in (
-            (lower.startswith("__host-") and attributes["path"] != "/", 'the path "/"'),
-            (lower.startswith("__host-") and attributes["domain"], "no domain"),
-            (lower.startswith(("__http-", "__host-http-")) and not attributes["httponly"],
-             "HttpOnly")):
-        if is_unmet:
-            raise ValueError(f"Browsers accept the cookie {name} only with {demand}")
+    if lower.startswith("__host-") and attributes["path"] != "/":
+        raise ValueError(f'Browsers accept the cookie {name} only with the path "/"')
+    if lower.startswith("__host-") and attributes["domain"]:
+        raise ValueError(f"Browsers accept the cookie {name} only with no domain")
+    if lower.startswith(("__http-", "__host-http-")) and not attributes["httponly"]:
+        raise ValueError(f"Browsers accept the cookie {name} only with HttpOnly")
     return lower.startswith(("__host-", "__secure-", "__http-")) or "partitioned" in attributes
 
 
@@ -52,17 +51,21 @@ def is_shared(headers: Headers) -> bool:
     headers = list(headers)
     if any(_allows_sharing(name, value) for name, value in headers):
         return True
-    if _forbids_sharing(directives := _directives(headers)):
+    directives = _directives(headers)
+    if _forbids_sharing(directives):
         return False
-    return any(name.lower() == "expires" and _is_future(value) for name, value in headers) or any(
-        re.match(r'(?i)public|(s-maxage|max-age)="?0*[1-9]', each) for each in directives)
+    if any(name.lower() == "expires" and _is_future(value) for name, value in headers):
+        return True
+    return any(re.match(r'(?i)public|(s-maxage|max-age)="?0*[1-9]', each) for each in directives)
 
 
 def made_private(headers: Headers) -> list[tuple[str, str]]:
-    """Marks a response as private, so that no shared cache serves its cookie to other users."""
+    """Marks a response as private, by the rule "shared caches get no cookie"."""
     headers = list(headers)
-    kept = [each for each in _directives(headers)
-            if not re.match(r"(?i)(public|private|s-maxage)\b", each)]
-    return [*((name, value) for name, value in headers
-              if name.lower() != "cache-control" and not _allows_sharing(name, value)),
-            ("cache-control", ", ".join(kept if "no-store" in kept else [*kept, "private"]))]
+    directives = [each for each in _directives(headers)
+                  if not re.match(r"(?i)(public|private|s-maxage)\b", each)]
+    if "no-store" not in directives:
+        directives.append("private")
+    others = [(name, value) for name, value in headers
+              if name.lower() != "cache-control" and not _allows_sharing(name, value)]
+    return [*others, ("cache-control", ", ".join(directives))]

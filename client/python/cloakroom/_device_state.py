@@ -16,14 +16,16 @@ class DeviceState:
     # The id in the header of a bearer request, which is "" if the client has none yet.
     bearer: str | None = None
     guest_cookie: str | None = None  # The guest session's cookie. A login or logout clears it.
-    # Set if the browser could not refresh its device cookie and still has time to retry. Holds the
-    # headers for the error response.
+    # Set if the browser could not refresh its device cookie and still has time to retry. These are
+    # the headers for the error response.
     wait_headers: list[tuple[str, str]] | None = None
 
     # The state from which DeviceCheck builds the response headers.
     refused_token: str | None = None  # The cookie's token, if it is bound to another device.
-    is_guest = _was_guest = False  # Whether the token belongs in the guest cookie.
-    has_logged_in = voids_device_cookie = False
+    is_guest = False  # Whether the token belongs in the guest cookie.
+    _was_guest = False  # Whether it did until this request's login.
+    has_logged_in = False  # Whether the response must offer to bind a new login.
+    deletes_device_cookie = False
 
     def detect_bearer(self, header: FindHeader, *cookies: str | None) -> None:
         """Recognizes a bearer request. Call it before DeviceCheck is created.
@@ -41,8 +43,10 @@ class DeviceState:
         return cookie or self.guest_cookie
 
     def _end_guest(self) -> None:
-        self.is_guest, self.refused_token, self.guest_cookie = False, None, None
+        self.is_guest = False
+        self.refused_token = None
+        self.guest_cookie = None
 
-    def _require_refresh(self) -> None:
+    def _raise_if_refresh_pending(self) -> None:
         if self.refused_token and self.wait_headers is not None:
             raise RefreshPending(headers=self.wait_headers)

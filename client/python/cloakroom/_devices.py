@@ -11,7 +11,7 @@ from ._codec import Data
 from ._core import RequestSession
 from ._errors import NoSession
 from ._replies import Device, Ended
-from ._store import send
+from ._send import send
 from ._updates import Update, register_session
 from ._wire import Blocks, Plan, T, call
 
@@ -19,6 +19,14 @@ from ._wire import Blocks, Plan, T, call
 def device_meta(environ: Mapping[str, Any]) -> dict[str, str]:
     return {"agent": environ.get("HTTP_USER_AGENT", "")[:512],
             "ip": environ.get("REMOTE_ADDR") or ""}
+
+
+def _sockets_user(core: RequestSession) -> Plan[str]:
+    """Returns the user of a socket whose token is no longer valid, if still logged in, or ""."""
+    if not core.socket_access:
+        return ""
+    is_logged_in = yield from core.socket_access.is_logged_in()
+    return core.socket_access.user if is_logged_in else ""
 
 
 class DeviceCalls:
@@ -47,17 +55,18 @@ class DeviceCalls:
     def _opened(self) -> RequestSession:
         return self._core
 
-    def _logged_in(self) -> Plan[RequestSession]:
+    def _with_login_stored(self) -> Plan[RequestSession]:
         """Returns the session, after saving any login made by setting the user's key."""
         raise NotImplementedError
 
-    def _identified(self) -> Plan[RequestSession]:
-        own = yield from self._logged_in()
-        if own.user:
-            yield from own.identify()
-        return own
+    def _with_handle(self) -> Plan[RequestSession]:
+        core = yield from self._with_login_stored()
+        if core.user:
+            yield from core.fetch_handle()
+        return core
 
-    def _restart_after(self, user: str, revocation: Plan[int]) -> Plan[int]:
+    def _revoke(self, user: str, revocation: Plan[int]) -> Plan[int]:
+        """Runs a revocation, which must not refuse a later login by this request."""
         try:
             return (yield from revocation)
         finally:
@@ -83,61 +92,61 @@ class DeviceCalls:
     def begin_login(self) -> Plan[None]:
         """Lets a login follow a reset by another service: only later revocations refuse it. Never
         call this between a password check and its login."""
-        own = self._core
-        own.context.restart(None)
+        core = self._core
+        core.context.restart(None)
         # If the data of an ended login stayed, assigning the same user would change nothing.
-        if self._logs_in_by_data() and own.user and own.can_send_cookie and self._users_data():
+        may_log_in_again = self._logs_in_by_data() and core.user and core.can_send_cookie
+        if may_log_in_again and self._users_data():
             try:
-                yield from own.require_login()
+                yield from core.require_login()
             except NoSession:
                 self._drop()
 
     @call
     def devices(self) -> Plan[list[Device]]:
         """Lists the user's sessions, and marks this one as `current`."""
-        own = yield from self._identified()
-        if not own.user:
+        core = yield from self._with_handle()
+        if not core.user:
             return []
-        return [dataclasses.replace(each, current=each.handle == own.handle)
-                for each in (yield from self._plans.devices(own.user))]
+        devices = yield from self._plans.devices(core.user)
+        return [dataclasses.replace(each, current=each.handle == core.handle) for each in devices]
 
     @call
     def end_device(self, handle: str) -> Plan[bool]:
         """Logs out the user's device with this handle, and returns whether it was logged in."""
-        own = yield from self._identified()
-        own.require_store()
-        if not own.user:
+        core = yield from self._with_handle()
+        core.require_store()
+        if not core.user:
             return False
-        has_ended = yield from self._plans.end_device(own.user, handle)
-        if has_ended and handle == own.handle:
-            own.has_ended = True
+        has_ended = yield from self._plans.end_device(core.user, handle)
+        if has_ended and handle == core.handle:
+            core.has_ended = True
             self._drop()
         return has_ended
 
     @call
     def end_other_devices(self) -> Plan[int]:
         """Logs out all devices but this one, and returns how many."""
-        own = yield from self._logged_in()
-        own.require_store()
-        if not own.user:
+        core = yield from self._with_login_stored()
+        core.require_store()
+        if not core.user:
             return 0
-        return (yield from self._restart_after(own.user, own.end_other_devices()))
+        return (yield from self._revoke(core.user, core.end_other_devices()))
 
     @call
     def end_all_devices(self) -> Plan[int]:
         """Ends all of the user's sessions, including this one, and returns their number."""
-        own = yield from self._logged_in()
-        own.require_store()
-        user = own.user
-        # The socket's user may still be logged in, even though its token is no longer valid.
-        if not user and own.socket_access and (yield from own.socket_access.is_live()):
-            user = own.socket_access.user
+        core = yield from self._with_login_stored()
+        core.require_store()
+        user = core.user
+        if not user:
+            user = yield from _sockets_user(core)
         if not user:
             return 0
-        yield from own.read_before_revocation()
-        count = yield from self._restart_after(
+        yield from core.prepare_for_revocation()
+        count = yield from self._revoke(
             user, send("SESSION.REVOKE", self._client.namespace, user, "ALL", resend=False))
-        own.has_ended = True
+        core.has_ended = True
         self._drop()
         return count
 
@@ -145,36 +154,44 @@ class DeviceCalls:
     def update_all_devices(self, set: Mapping[str, Any] | None = None,
                            remove: Collection[str] = ()) -> Plan[int]:
         """Sets and removes keys in all of the user's sessions. Returns the session count."""
-        own = yield from self._logged_in()
-        own.require_store()
-        if not own.user and own.socket_access and (yield from own.socket_access.is_live()):
-            raise NoSession("NOSESSION the socket's id no longer reaches the session")
-        if not own.user:
+        core = yield from self._with_login_stored()
+        core.require_store()
+        if not core.user:
+            sockets_user = yield from _sockets_user(core)
+            if sockets_user:
+                raise NoSession("NOSESSION the socket's id no longer reaches the session")
             return 0
         register_session(self)  # Register the session, since another thread may have opened it.
-        return (yield from Update(self._client, self._plans.devices, self._client._rules, own.user,
-                                  set or {}, remove).run())
+        update = Update(self._client, self._plans.devices, self._client._rules, core.user,
+                        set or {}, remove)
+        return (yield from update.run())
 
     @call
     def ended_devices(self) -> Plan[list[Ended]]:
         """The user's sessions that have ended, newest first."""
-        own = yield from self._logged_in()
-        return (yield from self._plans.ended_devices(own.user)) if own.user else []
+        core = yield from self._with_login_stored()
+        if not core.user:
+            return []
+        return (yield from self._plans.ended_devices(core.user))
 
     @call
     def why_ended(self) -> Plan[Ended | None]:
         """Returns the reason why the cookie's session ended."""
         self._opened()
-        return (yield from self._plans.why_ended(self._cookie)) if self._cookie else None
+        if not self._cookie:
+            return None
+        return (yield from self._plans.why_ended(self._cookie))
 
 
 class Devices(DeviceCalls, Blocks):
+    """The device methods of a session with a blocking client."""
+
     _client: Cloakroom
 
     def _store_login(self) -> None:
         raise NotImplementedError
 
-    def _logged_in(self) -> Plan[RequestSession]:
+    def _with_login_stored(self) -> Plan[RequestSession]:
         self._store_login()
         yield from ()
         return self._core

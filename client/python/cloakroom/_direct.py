@@ -42,9 +42,12 @@ def execute(pool: Any, command: Sequence[Any]) -> Any:
         for arg in command:
             if isinstance(arg, str):
                 arg = arg.encode("utf-8", "surrogateescape")
+            elif type(arg) is int:
+                arg = b"%d" % arg
+            elif type(arg) is Age:
+                arg = b"%d" % arg.milliseconds()
             elif type(arg) is not bytes:
-                arg = (b"%d" % arg if type(arg) is int else connection.encoder.encode(
-                    arg.milliseconds() if type(arg) is Age else arg))
+                arg = connection.encoder.encode(arg)
             request.append(b"$%d\r\n%b\r\n" % (len(arg), arg))
         if is_write(command[0]):
             return attempt()

@@ -5,6 +5,7 @@ import re
 from collections.abc import Iterable
 
 _TOKEN_LENGTH_MIN = 16
+_broken_invariants: set[str] = set()
 # The commands that every supported server version has. The pattern below matches the "unknown
 # command" errors of both Redis and RedisCluster.
 _BASIC = (r"(?:SESSION\.(?:ANON|CREATE|DESTROY|ENDED|GET|INCR|LIST|POLICY|PUT|REVOKE|ROTATE|SET"
@@ -23,8 +24,26 @@ def warn(message: str, error: Exception) -> None:
     log().warning("%s: %s: %s", message, type(error).__name__, error)
 
 
+def invariant(condition: bool, message: str) -> None:
+    """States what the code relies on. If it is not so, logs that once, and the request goes on."""
+    if not condition and message not in _broken_invariants:
+        _broken_invariants.add(message)
+        log().error("cloakroom-session has a bug. This should hold, but does not: %s", message)
+
+
 def warn_of_dropped_save() -> None:
     log().warning("A session has ended during its request, whose changes are dropped")
+
+
+def _reworded(text: str, secrets: Iterable[str]) -> str:
+    if found := _NOT_CLOAKROOM.search(text):
+        return (f"This is not a Cloakroom server: it does not know {found[1] or found[2]}. "
+                "Point the client at cloakroom-server, not at Redis or Valkey.")
+    # Drop the quoted arguments, which may include part of a token.
+    text = text.partition(", with args beginning with")[0]
+    for secret in secrets:
+        text = text.replace(secret, "(redacted)")
+    return text
 
 
 def reword(error: BaseException | None, arguments: Iterable[object]) -> None:
@@ -32,21 +51,11 @@ def reword(error: BaseException | None, arguments: Iterable[object]) -> None:
     is a plain Redis rather than Cloakroom, the new message says so."""
     secrets = [each if isinstance(each, str) else each.decode("latin-1") for each in arguments
                if isinstance(each, str | bytes) and len(each) >= _TOKEN_LENGTH_MIN]
-
-    def reworded(text: str) -> str:
-        if found := _NOT_CLOAKROOM.search(text):
-            return (f"This is not a Cloakroom server: it does not know {found[1] or found[2]}. "
-                    "Point the client at cloakroom-server, not at Redis or Valkey.")
-        # Drop the quoted arguments, which may include part of a token.
-        text = text.partition(", with args beginning with")[0]
-        for secret in secrets:
-            text = text.replace(secret, "(redacted)")
-        return text
-
     seen = set()
     while error and id(error) not in seen:
         seen.add(id(error))
-        error.args = tuple(reworded(each) if type(each) is str else each for each in error.args)
+        error.args = tuple(_reworded(each, secrets) if type(each) is str else each
+                           for each in error.args)
         error = error.__cause__ or error.__context__
 
 

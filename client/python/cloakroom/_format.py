@@ -1,7 +1,6 @@
 """The private fields of a stored session. The Node and Go packages share them, and client/FORMAT.md
 describes them."""
 
-import contextlib
 import hashlib
 import json
 from collections.abc import Mapping
@@ -17,7 +16,7 @@ MAX_AGE = "_cookie_max_age"  # The `max_age` passed to `login`.
 # Node's fields: the current token's tag, what renewals have overwritten, and the cookie's lifetime.
 NEWEST, UNDO, LIFETIME = ".newest", "__proto__", ".lifetime"
 PRIVATE = frozenset({REPLACED, EXPIRES, MAX_AGE, VALID_UNTIL, NEWEST, UNDO, LIFETIME, ".text"})
-MARKS = "FIELDS", 2, REPLACED, NEWEST  # The option of SESSION.GET that `is_superseded` needs.
+RENEWAL_FIELDS = "FIELDS", 2, REPLACED, NEWEST  # Makes SESSION.GET read what `is_superseded` needs.
 TWO_WEEKS = 14 * 86400  # The cookie's lifetime if the policy decides for the session.
 
 
@@ -33,24 +32,31 @@ def tag(token: str) -> bytes:
 
 def is_superseded(token: str, fields: Fields) -> bool:
     """Whether a renewal has replaced the token with which these fields were read."""
-    return (REPLACED in fields and digest(token) in fields[REPLACED].split()
-            or NEWEST in fields and fields[NEWEST] != tag(token))
+    if REPLACED in fields and digest(token) in fields[REPLACED].split():
+        return True
+    return NEWEST in fields and fields[NEWEST] != tag(token)
 
 
 def converted_lifetime(field: bytes) -> Data:
     """Converts the LIFETIME field to MAX_AGE and EXPIRES."""
-    with contextlib.suppress(ValueError, LookupError, TypeError):
+    try:
         lifetime = json.loads(field)
-        sent_at, max_age = int(lifetime["sentAt"]) // 1000, int(lifetime.get("maxAge") or 0)
-        return {EXPIRES: sent_at + (max_age or TWO_WEEKS)} | ({MAX_AGE: max_age} if max_age else {})
-    return {}
+        sent_at = int(lifetime["sentAt"]) // 1000
+        max_age = int(lifetime.get("maxAge") or 0)
+    except (ValueError, LookupError, TypeError):
+        return {}
+    if not max_age:
+        return {EXPIRES: sent_at + TWO_WEEKS}
+    return {EXPIRES: sent_at + max_age, MAX_AGE: max_age}
 
 
 def undo_with(field: bytes, changes: Mapping[str, bytes | None]) -> bytes | None:
     """Applies an update of all devices to the UNDO field, so that superseded tokens see it in Node.
     Returns None if that changes nothing."""
     renewals = json.loads(field)
-    for pair in (pair for each in renewals for pair in each["fields"] if pair[0] in changes):
-        value = changes[pair[0]]
-        pair[1] = None if value is None else value.decode("utf-8", "replace")
+    for renewal in renewals:
+        for pair in renewal["fields"]:
+            if pair[0] in changes:
+                value = changes[pair[0]]
+                pair[1] = None if value is None else value.decode("utf-8", "replace")
     return None if renewals == json.loads(field) else json.dumps(renewals).encode()

@@ -42,29 +42,42 @@ def limits(lifetime: Lifetime, absolute: int | None = None) -> list[Arg]:
     return idle if absolute is None else [*idle, "ABS", absolute]
 
 
-def fit(store: Store, lifetime: Lifetime, read: Callable[[], Plan[Data]],
-        write: Callable[[str, str, int], Plan[Any]]) -> Plan[None]:
+def fit_lifetime(store: Store, lifetime: Lifetime, read: Callable[[], Plan[Data]],
+                 write: Callable[[str, str, int], Plan[Any]]) -> Plan[None]:
     """Adjusts the session's absolute timeout. If `lifetime` is a datetime, the session ends then.
-    Otherwise the timeout is extended if the session would end before its cookie."""
-    now, left = time.time(), min(time_left(lifetime), LONGEST_S - SLACK_S)
-    if lifetime is None or left <= 0:
+    Otherwise the timeout is extended if the session would end before its cookie.
+
+    read  returns the session's times, in Unix milliseconds
+    """
+    now = time.time()
+    left_s = min(time_left(lifetime), LONGEST_S - SLACK_S)
+    if lifetime is None or left_s <= 0:
         return
-    known, is_fixed = (yield from read()), isinstance(lifetime, datetime)
-    # Use the server's time if the local clock disagrees with it.
-    if not known["seen"] / 1000 - 1 < now < known["deadline"] / 1000:
+    is_fixed = isinstance(lifetime, datetime)
+    times = yield from read()
+    clocks_agree = times["seen"] / 1000 - 1 < now < times["deadline"] / 1000
+    if not clocks_agree:
         if is_fixed:  # Setting the idle timeout updates `seen` to the server's time.
-            yield from write("SET", "IDLE", math.ceil(left) + 2)
-            known = yield from read()
-        now = known["seen"] / 1000
-    if is_fixed or known["abs"] / 1000 < now + left:
-        absolute = timeout(math.ceil(now + left - max(known["created"], known["auth_at"]) / 1000))
+            yield from write("SET", "IDLE", math.ceil(left_s) + 2)
+            times = yield from read()
+        now = times["seen"] / 1000
+    if is_fixed or times["abs"] / 1000 < now + left_s:
+        counted_from = max(times["created"], times["auth_at"]) / 1000
+        absolute = timeout(math.ceil(now + left_s - counted_from))
         yield from write("SET", "ABS", absolute)
-        known = yield from read()
-        # Trim any excess from the absolute timeout. The server counts ABS from the login itself,
-        # whereas `auth_at` is the time at which the login's request began.
-        if is_fixed and (excess := int(known["abs"] / 1000 - now - left)) > 0:
-            yield from write("SET", "ABS", timeout(absolute - excess))
-    if (known["deadline"] - known["seen"]) / 1000 < left - SLACK_S and not store.warned:
-        store.warned = True
+        times = yield from read()
+        # The server counts ABS from the login itself, whereas `auth_at` is the time at which the
+        # login's request began. So the session may now last too long.
+        excess_s = int(times["abs"] / 1000 - now - left_s)
+        if is_fixed and excess_s > 0:
+            yield from write("SET", "ABS", timeout(absolute - excess_s))
+    idle_s = (times["deadline"] - times["seen"]) / 1000
+    if idle_s < left_s - SLACK_S:
+        _warn_of_preset(store, lifetime)
+
+
+def _warn_of_preset(store: Store, lifetime: Lifetime) -> None:
+    if not store.has_warned_of_preset:
+        store.has_warned_of_preset = True
         log().warning("The preset of the namespace %r ends sessions before their cookie of %d s",
                       store.namespace, timeout(lifetime))

@@ -9,16 +9,16 @@ from ._errors import NoSession, Quota, TooBig, warn
 from ._lifetimes import LONGEST_S, limits
 from ._replies import named
 from ._state import ID_SEPARATOR
-from ._store import send
+from ._send import send
 from ._wire import Plan, paired
 
-MARK = "cloakroom.moved."  # The prefix of the markers' plain keys.
+MARKER_PREFIX = "cloakroom.moved."  # The prefix of the markers' plain keys.
 
 
 def _id(namespace: str, cookie: str) -> str:
     """Returns a marker's id. It contains the cookie separator, so no cookie can open or end it."""
     name = f"{namespace} {cookie}".encode("utf-8", "surrogateescape")
-    return MARK + ID_SEPARATOR + hashlib.sha256(name).hexdigest()
+    return MARKER_PREFIX + ID_SEPARATOR + hashlib.sha256(name).hexdigest()
 
 
 def read(namespace: str, cookie: str) -> Plan[set[str]]:
@@ -28,10 +28,12 @@ def read(namespace: str, cookie: str) -> Plan[set[str]]:
 
 def add(namespace: str, cookie: str, seconds: int, members: Collection[str] = ("1",)) -> Plan[bool]:
     """Stores a migration marker, and returns whether the server accepted it."""
-    id, fields = _id(namespace, cookie), paired("FIELDS", dict.fromkeys(members, 1))
+    id = _id(namespace, cookie)
+    fields = paired("FIELDS", dict.fromkeys(members, 1))
     try:
-        if not (yield from send("SESSION.PUT", namespace, id, "", "NX",
-                                *limits(seconds, LONGEST_S), *fields)):
+        is_created = yield from send("SESSION.PUT", namespace, id, "", "NX",
+                                     *limits(seconds, LONGEST_S), *fields)
+        if not is_created:
             yield from send("SESSION.SET", id, *fields, "NS", namespace)
     except (NoSession, Quota, TooBig) as error:
         warn("Cannot store the marker of a migrated session", error)

@@ -14,9 +14,9 @@ from ._errors import (Blocked, NoSession, Quota, Revoked, SessionLimit, TooBig, 
 from ._lifetimes import time_left, timeout
 from ._record import Record
 from ._replies import Stored, named, stored
+from ._send import send
 from ._state import Snapshot
-from ._store import send
-from ._wire import Plan, Arg, paired
+from ._wire import Arg, Plan, option, paired
 
 # The exceptions that decoders and the option `user` raise for bad data, but never for an outage.
 _BAD_DATA = (ArithmeticError, AttributeError, EOFError, ImportError, LookupError, RecursionError,
@@ -43,13 +43,15 @@ class OldSessions(Protocol):
 
 @dataclass
 class TakeOver:
+    """The option `take_over`, with access to the previous store."""
+
     old: OldSessions
-    at: datetime
-    keep: bool
+    since: datetime  # When the application has switched stores.
+    keep: bool  # Whether old workers still need the old sessions.
 
 
 def take_over_options(take_over: Mapping[str, Any] | None, since: datetime | None,
-                   keep: bool) -> tuple[datetime | None, bool]:
+                      keep: bool) -> tuple[datetime | None, bool]:
     """Returns `since` and `keep` from the option `take_over`, or from the legacy options."""
     if take_over is None:
         return since, keep
@@ -62,35 +64,47 @@ class Migration(Record):
     """Migrates one session from the previous store. If that is permanently impossible, the browser
     gets a new session."""
 
-    def __init__(self, request: Record, switch: TakeOver, token: str) -> None:
+    def __init__(self, request: Record, take_over: TakeOver, token: str) -> None:
         super().__init__(request.store, request._lifetime_of, request._reads_prolong)
-        self.meta, self._take_over, self._cookie = request.meta, switch, token
+        self.meta = request.meta
+        self._take_over = take_over
+        self._cookie = token
 
     def run(self, checks: Sequence[Arg]) -> Plan[Stored | None]:
         """Migrates the session, unless another request has, and returns it."""
-        old, token = self._take_over.old, self._cookie
-        is_marked = old.is_marked(token)
+        old = self._take_over.old
+        is_marked = old.is_marked(self._cookie)
         found = None if is_marked else self._read_old()
-        if found and time_left(found.lifetime) > 0 and not (
-                yield from _markers.read(self.store.namespace, token)):
-            try:
-                # A session that has been logged out is not migrated.
-                with contextlib.suppress(NoSession):
-                    yield from self._put(found)
-            except (Blocked, Quota, Revoked, SessionLimit, TooBig, UserMismatch) as refusal:
-                warn("An old session cannot migrate", refusal)
-        reply = yield from self.store.on("GET", token, *checks)
-        if reply is None and (is_marked or found):
-            old.delete(token)
-        return None if reply is None else stored(named(reply))
+        if found and time_left(found.lifetime) > 0:
+            yield from self._migrate_once(found)
+        reply = yield from self.store.on("GET", self._cookie, *checks)
+        if reply is not None:
+            return stored(named(reply))
+        if is_marked or found:
+            old.delete(self._cookie)
+        return None
+
+    def _migrate_once(self, found: Snapshot) -> Plan[None]:
+        """A session that was migrated and then logged out must not return. Its marker prevents
+        that, and so does the server while it remembers the logout."""
+        marker = yield from _markers.read(self.store.namespace, self._cookie)
+        if marker:
+            return
+        try:
+            with contextlib.suppress(NoSession):
+                yield from self._put(found)
+        except (Blocked, Quota, Revoked, SessionLimit, TooBig, UserMismatch) as refusal:
+            warn("An old session cannot migrate", refusal)
 
     def _read_old(self) -> Snapshot | None:
         """Reads the old session. An unreadable one is kept, since a setting may be at fault."""
         try:
-            if (data := self._take_over.old.read(self._cookie)) is None:
+            data = self._take_over.old.read(self._cookie)
+            if data is None:
                 return None
-            user, lifetime = self.store.user_of(data), self._lifetime_of(data)
-            fields = self._valid_until(lifetime, 1) | self.store.codec.portable(data)
+            user = self.store.user_of(data)
+            lifetime = self._lifetime_of(data)
+            fields = self._expiry_field(lifetime, 1) | self.store.codec.portable(data)
             # Fail early on field names that cannot be encoded.
             "".join(fields).encode("utf-8", "surrogateescape")
             if len(self._cookie) in _TOKEN_LENGTHS and len(user.encode()) <= _USER_BYTES_MAX:
@@ -102,17 +116,25 @@ class Migration(Record):
         return None
 
     def _put(self, found: Snapshot) -> Plan[None]:
-        switch, token, namespace = self._take_over, self._cookie, self.store.namespace
-        self.token, self.user, self._saved = token, found.named, found
-        since: list[Arg] = ["AUTHAT", round(switch.at.timestamp() * 1000)] if self.user else []
-        yield from send("SESSION.PUT", namespace, token, self.user, "NX", *since,
-                        *self._terms(self.user, found.lifetime), *paired("FIELDS", found.fields))
-        keeps = switch.keep
-        if keeps or switch.old.may_roll_back(token):
+        self.token = self._cookie
+        self.user = found.user_in_data
+        self._saved = found
+        # Date the login at the switch, so that any revocation since then refuses it.
+        since_ms = round(self._take_over.since.timestamp() * 1000) if self.user else None
+        yield from send("SESSION.PUT", self.store.namespace, self.token, self.user, "NX",
+                        *option("AUTHAT", since_ms),
+                        *self._timeouts_and_meta(self.user, found.lifetime),
+                        *paired("FIELDS", found.fields))
+        yield from self._mark_or_delete_old(found)
+        yield from self._fit_lifetime()
+
+    def _mark_or_delete_old(self, found: Snapshot) -> Plan[None]:
+        old = self._take_over.old
+        if self._take_over.keep or old.may_roll_back(self._cookie):
             # Add a margin, because old workers can keep extending the old session.
             seconds = 2 * timeout(found.lifetime) + 86400
-            switch.old.mark(token, seconds)
-            keeps &= yield from _markers.add(namespace, token, seconds)
-        if not keeps:
-            switch.old.delete(token)
-        yield from self._fit_lifetime()
+            old.mark(self._cookie, seconds)
+            is_marked = yield from _markers.add(self.store.namespace, self._cookie, seconds)
+            if self._take_over.keep and is_marked:
+                return
+        old.delete(self._cookie)

@@ -17,7 +17,8 @@ _loops: "weakref.WeakKeyDictionary[Any, tuple[object, dict[object, tuple[Any, ob
 
 def copy_client(client: Any, **options: Any) -> Any:
     """Copies a client with a new connection pool. A cluster client's copy uses one random node."""
-    library, model = library_of(client), client
+    library = library_of(client)
+    model = client
     is_asyncio = inspect.iscoroutinefunction(client.execute_command)
     module = importlib.import_module(f"{library.__name__}.asyncio") if is_asyncio else library
     if hasattr(client, "get_random_node"):
@@ -34,7 +35,10 @@ def client_for_loop(client: Any) -> Any:
     opened them, and Starlette's TestClient uses a new loop per request. A copied client is closed
     with its loop. It also keeps the application's cancelled calls away from our connections."""
     loop = asyncio.get_running_loop()
-    first, copies = _loops.get(client) or _loops.setdefault(client, (loop, {}))
+    known = _loops.get(client)
+    if known is None:
+        known = _loops.setdefault(client, (loop, {}))
+    first, copies = known
     if loop is first and not REUSES_INTERRUPTED_CONNECTIONS:
         return client
 

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from ._errors import Replaced
 from ._replies import named, text
-from ._store import send
+from ._send import send
 from ._wire import Plan, Arg
 
 
@@ -28,19 +28,24 @@ class Contents(NamedTuple):
         body = _readable(self.body)
         if any(token in _unescaped(each) for each in (*self._headers(), *self.values, body or "")):
             return True
-        # The token may be split by text that the application removes from a header, for example
-        # with `.replace("Bearer ", "")`.
-        is_disguised = any(
-            re.search(r"""(?i)charset(?!="?utf-?8\b)""", value) if name.lower() == "content-type"
-            else name.lower() != "cookie" and _is_subsequence(token, value)
-            for name, value in self.headers)
-        return None if body is None or is_disguised else False
+        if body is None or any(_may_hide(token, name, value) for name, value in self.headers):
+            return None
+        return False
 
     def _headers(self) -> Iterator[str]:
         for _, value in self.headers:
             yield value
             with contextlib.suppress(ValueError, IndexError):  # Also try base64, as in Basic auth.
                 yield base64.urlsafe_b64decode(value.split()[-1] + "==").decode("latin-1")
+
+
+def _may_hide(token: str, header: str, value: str) -> bool:
+    """Whether a header may let the request carry the token in a form that a search misses."""
+    if header.lower() == "content-type":
+        return bool(re.search(r"""(?i)charset(?!="?utf-?8\b)""", value))
+    # The token may be split by text that the application removes from a header, for example with
+    # `.replace("Bearer ", "")`.
+    return header.lower() != "cookie" and _is_subsequence(token, value)
 
 
 def _readable(body: bytes | None) -> str | None:
@@ -71,7 +76,8 @@ class PresentedTokens:
 
     def __init__(self, namespace: str, checks: list[Arg],
                  contents: Callable[[], Contents]) -> None:
-        self._namespace, self._checks = namespace, checks
+        self._namespace = namespace
+        self._checks = checks
         self._contents: Callable[[], Contents] | None = contents
         self.admitted: dict[str, str] = {}  # The user of each token that has passed the check.
         _current.set((self, *(each for each in _current.get()
@@ -85,13 +91,24 @@ class PresentedTokens:
         if token in self.admitted or not self._contents:
             return []
         is_presented = self._contents().has(token)
-        if is_presented is None and any(self.admitted.values()):
-            with contextlib.suppress(Replaced):
-                head = yield from send("SESSION.GET", token, "NOTOUCH", "NODATA", "NOREUSE",
-                                       "NS", self._namespace)
-                if head and text(named(head)["user"]) in self.admitted.values():
-                    return []
-        return [] if is_presented is False else self._checks
+        if is_presented is False:
+            return []
+        if is_presented is None:
+            # The token's source is unknown. Trust it if it is of a user who has passed the check.
+            is_trusted = yield from self._is_of_admitted_user(token)
+            if is_trusted:
+                return []
+        return self._checks
+
+    def _is_of_admitted_user(self, token: str) -> Plan[bool]:
+        if not any(self.admitted.values()):
+            return False
+        try:
+            reply = yield from send("SESSION.GET", token, "NOTOUCH", "NODATA", "NOREUSE",
+                                    "NS", self._namespace)
+        except Replaced:
+            return False
+        return bool(reply) and text(named(reply)["user"]) in self.admitted.values()
 
 
 _current: contextvars.ContextVar[tuple[PresentedTokens, ...]] = contextvars.ContextVar(

@@ -70,7 +70,8 @@ def is_write(name: str) -> bool:
 
 def without_retries(name: str, client: object) -> str:
     """Wraps the name of a write command, so that the client cannot resend it."""
-    if not is_write(upper := name.upper()):
+    upper = name.upper()
+    if not is_write(upper):
         return name
     once = _SentOnce(name)
     # Session commands need no redirects, because nodes forward them.

@@ -80,11 +80,12 @@ class FriendCounts:
     received: int
 
 
-def text(word: bytes) -> str:
-    return word.decode("utf-8", "surrogateescape")
+def text(value: bytes) -> str:
+    return value.decode("utf-8", "surrogateescape")
 
 
 def named(reply: Any) -> dict[str, Any]:
+    """Converts a map of RESP3, or RESP2's list of names and values, to a dict."""
     keys, items = (reply, reply.values()) if isinstance(reply, dict) else (reply[::2], reply[1::2])
     try:
         return dict(zip(map(bytes.decode, keys), items))
@@ -110,10 +111,12 @@ def stored(of: dict[str, Any]) -> Stored:
 
 
 def joined(reply: Any) -> Stored:
-    """Parses the reply to SESSION.GET JOINED, and skips its meta."""
-    args = reply[1:].split(reply[:1]) if isinstance(reply, bytes) else reply
-    return (args[0].decode("utf-8", "surrogateescape"), int(args[1]), args[2].decode(),
-            named(args[4 + 2 * int(args[3]):]))
+    """Parses the reply to SESSION.GET JOINED, and skips its meta. The reply is a list, or one
+    string that begins with its separator."""
+    parts = reply[1:].split(reply[:1]) if isinstance(reply, bytes) else reply
+    user = parts[0].decode("utf-8", "surrogateescape")
+    meta_count = int(parts[3])
+    return user, int(parts[1]), parts[2].decode(), named(parts[4 + 2 * meta_count:])
 
 
 def _meta(of: dict[str, Any]) -> dict[str, str]:

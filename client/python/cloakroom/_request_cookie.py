@@ -1,92 +1,105 @@
-"""Follows what becomes of the id in a request's cookie, for rules 19 and 20 of docs/stores.md.
+"""Follows what becomes of the cookie id, the id with which a request has arrived.
 
-Two requests are *twins* if they send the same login form with the same id. Both derive the same
-new id. Only a request that replaces the old id may issue the derived one, so no id is issued twice.
-The other request can only join that session.
+This upholds two rules:
 
-A login that begins a new session, as after `clear`, has no id to rotate. It rotates a *stand-in*
-instead: an empty session whose id is derived from the cookie's. The server then reports the
-stand-in as replaced, for as long as the new session lives.
+- "A form can be sent twice". After a double click, two requests send the same login form with the
+  same cookie id. Both compute the same *derived id*. Only the request that replaces the cookie id
+  may issue the derived id, so it is never issued twice. The other request can only join.
+- "A replaced id starts no session". A late request can ask whether its cookie id was replaced.
+
+A login that begins a new session, as after `clear`, cannot rotate the cookie id. It rotates a
+*placeholder* instead: an empty session whose id is computed from the cookie id. The server then
+reports the placeholder as replaced, for as long as the new session lives.
 """
 
 import enum
 
 from ._errors import Exists, Replaced
-from ._format import MARKS, is_superseded
+from ._format import RENEWAL_FIELDS, is_superseded
 from ._replies import named
-from ._state import ID_SEPARATOR
-from ._store import RECENT_S, Store, send
+from ._send import send
+from ._state import ID_SEPARATOR, ids_in
+from ._store import RECENT_S, Store
 from ._tokens import SERVER_TOKENS
 from ._wire import Plan
 
 
-class Claim(enum.Enum):
-    """What the request has done with the session of the cookie's id."""
+class CookieUse(enum.Enum):
+    """What this request has done with the session of its cookie id."""
 
     NONE = "none"  # It has not opened that session, or has lost it to another request.
     OPENED = "opened"
     RENEWED = "renewed"
-    CLOSED = "closed"  # It has ended that session.
-
-
-# As with State, globals are faster to look up.
-UNCLAIMED, OPENED, RENEWED, CLOSED = Claim.NONE, Claim.OPENED, Claim.RENEWED, Claim.CLOSED
+    ENDED = "ended"
 
 
 class RequestCookie:
     """The session cookie with which a request has arrived.
 
-    form  the request's method and path, or () if its login can have no twin
+    form  the request's method and path, or () if its login can have no duplicate
     """
 
     def __init__(self, store: Store, cookie: str, form: tuple[str, ...]) -> None:
-        self._store, self._form = store, form
-        self.ids = cookie.split(ID_SEPARATOR)[:2]  # Once the request has a claim, there is only one.
+        self._store = store
+        self._form = form
+        self.ids = ids_in(cookie)  # Once the request has opened one of two ids, only that is left.
 
-    def first_token(self, user: str) -> str | None:
-        """Returns the id that twins share, for a request that has a claim."""
-        return self._twin_token(self.ids[0], user)
+    def derived_id(self, user: str) -> str | None:
+        """Returns the id to issue when this request replaces its cookie id with a login. None if
+        there is no form or no secret."""
+        return self._derive(self.ids[0], user)
 
-    def token_of_twin(self, user: str) -> Plan[str | None]:
-        """Returns the id that an earlier twin would have issued, if there can be one."""
-        if not (self._form and self._store.secret()):
+    def id_issued_by_duplicate(self, user: str) -> Plan[str | None]:
+        """Returns the id that a duplicate login has issued, if that is what has just replaced the
+        cookie id. The caller must check that the id has a session."""
+        if not self._form or not self._store.secret():
             return None
-        old = yield from self.replaced_id(RECENT_S)
-        return old and self._twin_token(old, user)
+        replaced_id = yield from self.replaced_id(RECENT_S)
+        if not replaced_id:
+            return None
+        return self._derive(replaced_id, user)
 
-    def make_stand_in(self, user: str) -> Plan[str]:
-        """Stores the stand-in, and returns its id. Raises NoSession or Exists if another request
+    def create_placeholder(self, user: str) -> Plan[str]:
+        """Stores the placeholder, and returns its id. Raises NoSession or Exists if another request
         has logged in first."""
-        store, token, first = self._store, self._stand_in(self.ids[0]), self.first_token(user)
-        if first and (yield from store.peek(first, "NODATA")):
-            raise Exists("EXISTS a twin has logged in first")
-        yield from store.peek(token, "NODATA")  # A PUT of a replaced id would count as reuse.
-        yield from send("SESSION.PUT", store.namespace, token, "", "NX", "IDLE", RECENT_S)
-        return token
+        store = self._store
+        placeholder = self._placeholder_id(self.ids[0])
+        derived_id = self.derived_id(user)
+        if derived_id:
+            duplicate = yield from store.peek(derived_id, "NODATA")
+            if duplicate:
+                raise Exists("EXISTS a duplicate login has finished first")
+        # If another login has already rotated the placeholder, this read raises Replaced. A PUT of
+        # the replaced id would count as reuse instead.
+        yield from store.peek(placeholder, "NODATA")
+        yield from send("SESSION.PUT", store.namespace, placeholder, "", "NX", "IDLE", RECENT_S)
+        return placeholder
 
     def replaced_id(self, within_s: float) -> Plan[str | None]:
-        """Returns the cookie's id if it is superseded, or if it or its stand-in was replaced within
-        that time, and the session lives on."""
-        for old in self.ids:
+        """Returns the cookie id if it is superseded, or if it or its placeholder was replaced
+        within that time, and the session lives on."""
+        for cookie_id in self.ids:
             try:
-                head = yield from self._store.peek(old, *MARKS)
-                if head and is_superseded(old, named(head["fields"])):
-                    return old
-                if not head:
-                    yield from self._store.peek(self._stand_in(old), "NODATA")
+                found = yield from self._store.peek(cookie_id, *RENEWAL_FIELDS)
+                if not found:
+                    # This read raises Replaced if a login has rotated the placeholder.
+                    yield from self._store.peek(self._placeholder_id(cookie_id), "NODATA")
+                elif is_superseded(cookie_id, named(found["fields"])):
+                    return cookie_id
             except Replaced as replaced:
                 if replaced.seconds_ago < within_s:
-                    return old
+                    return cookie_id
         return None
 
-    def _twin_token(self, old: str, user: str) -> str | None:
-        secret = self._store.secret()
-        if not (self._form and secret):
+    def _derive(self, cookie_id: str, user: str) -> str | None:
+        store = self._store
+        secret = store.secret()
+        if not self._form or not secret:
             return None
-        return self._store.tokens.derived(user, secret, self._store.namespace, old, user,
-                                          *self._form)
+        return store.tokens.derived(user, secret, store.namespace, cookie_id, user, *self._form)
 
-    def _stand_in(self, old: str) -> str:
-        """The id contains the cookie separator, so no cookie can open or end its session."""
-        return SERVER_TOKENS.derived(old, self._store.secret() or b"", self._store.namespace, old,
+    def _placeholder_id(self, cookie_id: str) -> str:
+        """The id contains the cookie's separator, so no cookie can open or end its session."""
+        secret = self._store.secret() or b""
+        return SERVER_TOKENS.derived(cookie_id, secret, self._store.namespace, cookie_id,
                                      prefix=ID_SEPARATOR)

@@ -6,11 +6,11 @@ from dataclasses import dataclass
 from ._codec import Fields, Fingerprints
 from ._lifetimes import Lifetime
 
-ID_SEPARATOR = "~"  # Separates the old and the new token in the cookie after a lost reply.
+ID_SEPARATOR = "~"  # Separates the old and the unconfirmed id in the cookie after a lost reply.
 
 
 class State(enum.Enum):
-    """The session's state as known to the request. tests/stores/contract defines the states."""
+    """The session's state as known to the request. docs/store-rules.md defines the states."""
 
     NEW = "new"  # The session is not stored yet.
     ANONYMOUS = "anonymous"
@@ -30,6 +30,11 @@ class Snapshot:
     """A session's data at one moment. Later changes, also nested ones, do not affect it."""
 
     fields: Fields
-    prints: Fingerprints
-    named: str  # The user according to the session data.
+    fingerprints: Fingerprints
+    user_in_data: str  # The user that the data names, whom the server may not have logged in yet.
     lifetime: Lifetime
+
+
+def ids_in(cookie: str) -> list[str]:
+    """Returns the cookie's id, or both of its ids after a lost reply."""
+    return cookie.split(ID_SEPARATOR)[:2]

@@ -15,15 +15,16 @@ class TokenForm:
     """The characters and the length of a store's tokens. The last two characters set the slot."""
 
     def __init__(self, alphabet: str, length: int) -> None:
-        self._letters, self._head_length = (alphabet.encode() * 256)[:256], length - 2
+        self._letters = (alphabet.encode() * 256)[:256]
+        self._head_length = length - 2
         self._suffixes = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(pair)
                           for pair in itertools.product(alphabet.encode(), repeat=2)}
 
-    def random(self, beside: str) -> str:
-        """Returns a random token in the same slot as `beside`, which is a user id or a token."""
-        return self._placed(beside, lambda _: secrets.token_bytes(self._head_length))
+    def random(self, slot_of: str) -> str:
+        """Returns a random token in the slot of the given user id or token."""
+        return self._placed(slot_of, lambda _: secrets.token_bytes(self._head_length))
 
-    def derived(self, beside: str, secret: str | bytes, *parts: str, prefix: str = "") -> str:
+    def derived(self, slot_of: str, secret: str | bytes, *parts: str, prefix: str = "") -> str:
         """Like `random`, but the same arguments give the same token: an HMAC of `parts`."""
         key = secret.encode("utf-8", "surrogateescape") if isinstance(secret, str) else secret
 
@@ -31,10 +32,11 @@ class TokenForm:
             message = json.dumps(["cloakroom token", attempt, *parts]).encode()
             return hmac.digest(key, message, "sha512")
 
-        return self._placed(beside, draw, prefix.encode())
+        return self._placed(slot_of, draw, prefix.encode())
 
-    def _placed(self, beside: str, draw: Callable[[int], bytes], prefix: bytes = b"") -> str:
-        slot, attempts = key_slot(beside.encode("utf-8", "surrogateescape")), itertools.count()
+    def _placed(self, slot_of: str, draw: Callable[[int], bytes], prefix: bytes = b"") -> str:
+        slot = key_slot(slot_of.encode("utf-8", "surrogateescape"))
+        attempts = itertools.count()
         while True:  # CRC16 is linear, so a table gives the suffix that puts a token in the slot.
             head = (prefix + draw(next(attempts)).translate(self._letters))[:self._head_length]
             if suffix := self._suffixes.get(slot ^ key_slot(head + b"\0\0")):

@@ -2,24 +2,24 @@
 
 import contextlib
 import contextvars
-import re
 import weakref
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from . import _clock
 from ._codec import Data, Fields
+from ._compat.detection import refuses_command
+from ._compat.workers import revoke_expired
 from ._core import RequestSession
 from ._errors import Error, VersionConflict
 from ._format import EXPIRES, MAX_AGE, PRIVATE, REPLACED, UNDO, undo_with
 from ._redis_py import CLIENT_ERRORS, NO_PERMISSION
 from ._replies import VALID_UNTIL, Device, named
-from ._store import Store, is_profile_of, send
+from ._send import send
+from ._store import Store, is_profile_of
 from ._wire import Plan, Sender, Arg, listed, paired
 
 _SIGNS_OF_A_STORE = {EXPIRES, MAX_AGE, REPLACED, VALID_UNTIL, "_auth_user_id", "_user_id"}
-_OLD_SERVER = re.compile("unknown command|command doesn't exist|needs version")
 _SESSIONS_MAX = 8  # How many session objects are tracked per request.
 
 
@@ -44,8 +44,8 @@ def register_session(session: Opened) -> None:
 
 def request_sessions(user: str | None = None) -> list[Opened]:
     """Returns the current request's sessions, found via its context: all, or those of one user."""
-    return [session for ref in _sessions.get()
-            if (session := ref()) is not None and user in (None, session._core.user)]
+    sessions = (ref() for ref in _sessions.get())
+    return [each for each in sessions if each is not None and user in (None, each._core.user)]
 
 
 @dataclass
@@ -69,7 +69,10 @@ class Update:
         if not isinstance(values, Mapping) or isinstance(remove, str | bytes):
             raise TypeError("update_all_devices takes a dict of the keys to set, and a list of the "
                             "keys to remove")
-        self._sender, self._devices, self._rules, self._user = sender, devices, rules, user
+        self._sender = sender
+        self._devices = devices
+        self._rules = rules
+        self._user = user
         self._values = {str(key): value for key, value in values.items()}
         self._remove = [str(key) for key in remove]
 
@@ -77,27 +80,43 @@ class Update:
         store = self._rules.store
         self._check_keys()
         if store is None:
-            for _, fields in (yield from self._read_all()).values():
-                if fields.keys() & _SIGNS_OF_A_STORE:
-                    raise ValueError("These sessions have the encoding of a session store. Call "
-                                     "update_all_devices on that store's own object `cloakroom`")
-            return (yield from self._update(self._values))
+            return (yield from self._update_plain_sessions())
         fields = {key: store.codec.encode(value) for key, value in self._values.items()}
         if callable(store.user):
-            for _, stored in (yield from self._read_all()).values():
+            sessions = yield from self._read_all()
+            for _, stored in sessions.values():
                 store.hide_private(stored)
                 self._check_user(store, store.codec.data(stored))
         if not self._rules.reads_prolong():
-            yield from self._end_expired(store)
+            yield from revoke_expired(self._sender.namespace, self._user, store.codec,
+                                      self._read_all())
         count = yield from self._update(fields)
         if self._rules.is_shared:
-            for device in (yield from self._devices(self._user)):
+            devices = yield from self._devices(self._user)
+            for device in devices:
                 yield from self._update_undo(device.handle, dict.fromkeys(self._remove) | fields)
-        for own in request_sessions(str(self._user)):
-            if (own._client.client is self._sender.client and own._client.namespace == store.namespace
-                    and (data := own._users_data()) is not None):
-                yield from own._core.adopt(data, fields, self._remove)
+        yield from self._update_open_sessions(store, fields)
         return count
+
+    def _update_plain_sessions(self) -> Plan[int]:
+        """A plain client sends the values as they are, which no session store could decode."""
+        sessions = yield from self._read_all()
+        for _, fields in sessions.values():
+            if fields.keys() & _SIGNS_OF_A_STORE:
+                raise ValueError("These sessions have the encoding of a session store. Call "
+                                 "update_all_devices on that store's own object `cloakroom`")
+        return (yield from self._update(self._values))
+
+    def _update_open_sessions(self, store: Store, fields: Fields) -> Plan[None]:
+        """Shows the update in the user's sessions that the current request has opened."""
+        for session in request_sessions(str(self._user)):
+            is_same_store = (session._client.client is self._sender.client
+                             and session._client.namespace == store.namespace)
+            if not is_same_store:
+                continue
+            data = session._users_data()
+            if data is not None:
+                yield from session._core.apply_own_update(data, fields, self._remove)
 
     def _check_keys(self) -> None:
         rules = self._rules
@@ -132,55 +151,43 @@ class Update:
     def _update_undo(self, handle: str, changes: Mapping[str, bytes | None]) -> Plan[None]:
         while True:
             version, stored = yield from self._read(handle)
-            if UNDO not in stored or not (undo := undo_with(stored[UNDO], changes)):
+            undo = undo_with(stored[UNDO], changes) if UNDO in stored else None
+            if not undo:
                 return
             with contextlib.suppress(VersionConflict):
                 yield from self._send("UPDATE", "HANDLE", handle, "IFVER", version,
                                       *paired("FIELDS", {UNDO: undo}))
                 return
 
-    def _end_expired(self, store: Store) -> Plan[None]:
-        """Ends the sessions whose stored expiry time has passed. SESSION.UPDATE changes their
-        version, after which releases 0.3.0 and 0.4.0 would ignore that time and accept them."""
-        now, expired = _clock.now(), []
-        for handle, (version, stored) in (yield from self._read_all()).items():
-            end, noted_at = _valid_until(store, stored)
-            if noted_at == version and end <= now:
-                expired.append(handle)
-        if expired:
-            yield from send("SESSION.REVOKE", self._sender.namespace, self._user,
-                            *listed("HANDLE", expired))
-
     def _read_all(self) -> Plan[dict[str, tuple[int, Fields]]]:
         found = {}
-        for device in (yield from self._devices(self._user)):
-            if (session := (yield from self._read(device.handle)))[0]:
-                found[device.handle] = session
+        devices = yield from self._devices(self._user)
+        for device in devices:
+            version, fields = yield from self._read(device.handle)
+            if version:
+                found[device.handle] = version, fields
         return found
 
     def _read(self, handle: str) -> Plan[tuple[int, Fields]]:
         """Returns a session's version and fields. The version is 0 if it has ended."""
-        found = named((yield from self._send("READ", handle)) or ())
+        reply = yield from self._send("READ", handle)
+        found = named(reply or ())
         return found.get("version", 0), named(found.get("fields", ()))
 
     def _send(self, command: str, *args: Arg) -> Plan[Any]:
         try:
-            return (yield from send(f"SESSION.{command}", self._sender.namespace, self._user, *args,
-                                    resend=False))
+            return (yield from send(f"SESSION.{command}", self._sender.namespace, self._user,
+                                    *args, resend=False))
         except CLIENT_ERRORS as error:
             if isinstance(error, NO_PERMISSION):
                 advice = "Grant the account +session.read +session.update"
-            elif _OLD_SERVER.search(str(error)):
+            elif refuses_command(error):
                 # Every Cloakroom version has SESSION.LIST, so this fails only on plain Redis.
                 yield from send("SESSION.LIST", self._sender.namespace, self._user, "COUNT", 1)
                 advice = "Upgrade all nodes to Cloakroom 0.5.0 or later"
             else:
                 raise
             raise Error(f"{advice} for update_all_devices: {error}") from error
-
-
-def _valid_until(store: Store, fields: Fields) -> Any:
-    return store.codec.decode(fields[VALID_UNTIL]) if VALID_UNTIL in fields else (0, None)
 
 
 def _user_change(key: str) -> ValueError:

@@ -8,6 +8,7 @@ import math
 import os
 import threading
 from collections.abc import Callable
+from typing import NamedTuple
 
 from . import _clock
 from ._checker import Checker, Reason, Watched, check_command
@@ -15,7 +16,7 @@ from ._devices import DeviceCalls, Devices
 from ._errors import Replaced, log, warn
 from ._socket_access import SocketAccess
 from ._replies import text
-from ._store import send
+from ._send import send
 from ._wire import Awaiting, Blocking, Plan, Sender, call
 
 OnEnd = Callable[[Reason], object]
@@ -24,31 +25,42 @@ _RECONNECT_PAUSE_S = 0.25
 _callbacks: set["asyncio.Future[object]"] = set()  # The loop keeps only weak references to tasks.
 
 
+class _Active(NamedTuple):
+    checker: Checker
+    watched: Watched
+
+
 class _Watch(Sender):
     reason: Reason | None = None  # Why the watch has ended.
-    _active: tuple[Checker, Watched] | None = None
+    _active: _Active | None = None
     _lifetime_s = 0
 
     @call
     def touch(self) -> Plan[None]:
         """Restarts the session's idle timeout, which an open socket alone does not."""
-        if active := self._active:
-            yield from send(*check_command(self.namespace, [active[1]], "TOUCH"))
-            if active[1].valid_until:
-                active[1].valid_until = _clock.now() + self._lifetime_s
+        active = self._active
+        if not active:
+            return
+        yield from send(*check_command(self.namespace, [active.watched], "TOUCH"))
+        if active.watched.valid_until:
+            active.watched.valid_until = _clock.now() + self._lifetime_s
 
     def stop(self) -> None:
         """Stops watching the session without calling `on_end`. Thread-safe and idempotent."""
-        active, self._active = self._active, None
+        active = self._active
+        self._active = None
         if active:
             with contextlib.suppress(RuntimeError):  # The event loop may already be closed.
-                active[0].loop.call_soon_threadsafe(active[0].remove, active[1])
+                active.checker.loop.call_soon_threadsafe(active.checker.remove, active.watched)
 
     def _end(self, on_end: OnEnd, reason: Reason) -> None:
-        self.reason, self._active = reason, None
+        self.reason = reason
+        self._active = None
         try:
-            if inspect.isawaitable(result := on_end(reason)):
-                _callbacks.add(task := asyncio.ensure_future(result))
+            result = on_end(reason)
+            if inspect.isawaitable(result):
+                task = asyncio.ensure_future(result)
+                _callbacks.add(task)
                 task.add_done_callback(_callbacks.discard)
         except Exception:
             log().exception("The callback of a watch has failed")
@@ -71,40 +83,61 @@ class _Watcher:
         for name, seconds in (("check_every", check_every), ("max_outage", max_outage)):
             if not 0 < seconds < math.inf:
                 raise ValueError(f"{name} is {seconds!r}, must be a positive number of seconds")
-        self._limits = check_every, max_outage
+        self._check_every = check_every
+        self._max_outage = max_outage
         self._checkers: dict[object, Checker] = {}
 
     async def _start(self, watch: _Watch, session: DeviceCalls, on_end: OnEnd) -> None:
-        """Starts watching the session by its handle, which unlike its token survives renewals."""
-        core, sender = session._core, Awaiting(watch.client, watch.namespace)
-        user, token = core.user, core.token
-        if not user and core.socket_access and core.socket_access.awaits_cookie:
+        core = session._core
+        reason: Reason | None = None
+        if core.user and core.token:
+            reason = await self._register(watch, session, core.token, on_end)
+        elif core.socket_access and core.socket_access.awaits_cookie:
+            # The handshake has left the browser before a new cookie arrived, so it must reconnect.
             await asyncio.sleep(_RECONNECT_PAUSE_S)
-            return watch._end(on_end, "reauth")
-        if not user or not token:
-            return
-        hold = core.socket_access or SocketAccess(core.store)
+            reason = "reauth"
+        if reason:
+            watch._end(on_end, reason)
+
+    async def _register(self, watch: _Watch, session: DeviceCalls, token: str,
+                        on_end: OnEnd) -> Reason | None:
+        """Starts watching the session by its handle, which unlike its token survives renewals. If
+        that is impossible, returns the reason to close."""
+        core = session._core
+        user = core.user
+        sender = Awaiting(watch.client, watch.namespace)
+        access = core.socket_access or SocketAccess(core.store)
         try:
-            found = await asyncio.wait_for(sender._run(hold.describe(token)), self._limits[1])
+            found = await asyncio.wait_for(sender._run(access.describe(token)), self._max_outage)
         except Replaced:
-            return watch._end(on_end, "reauth")
+            return "reauth"
         except Exception as error:
             warn("A session cannot be watched", error)
-            return watch._end(on_end, "unavailable")
+            return "unavailable"
         if text(found.get("user", b"")) != user:
-            return watch._end(on_end, "ended")
-        core.socket_access, audit = hold, session._audit()
-        watched = Watched(found["user"], found["handle"], found["mark"],
-                          lambda reason: watch._end(on_end, reason) if watch._active else None,
+            return "ended"
+
+        def end_unless_stopped(reason: Reason) -> None:
+            if watch._active:
+                watch._end(on_end, reason)
+
+        core.socket_access = access
+        audit = session._audit()
+        watched = Watched(found["user"], found["handle"], found["mark"], end_unless_stopped,
                           core.valid_until, (audit, session) if audit else None)
         checker = self._checker(sender)
-        watch._active, watch._lifetime_s = (checker, watched), core.seconds()
+        watch._active = _Active(checker, watched)
+        watch._lifetime_s = core.lifetime_s()
         checker.add(watched)
+        return None
 
     def _checker(self, sender: Awaiting) -> Checker:
         self._checkers = {key: each for key, each in self._checkers.copy().items() if each.running}
         key = asyncio.get_running_loop(), id(sender.client), sender.namespace
-        checker = self._checkers[key] = self._checkers.get(key) or Checker(sender, *self._limits)
+        checker = self._checkers.get(key)
+        if checker is None:
+            checker = Checker(sender, self._check_every, self._max_outage)
+        self._checkers[key] = checker
         return checker
 
 

@@ -75,16 +75,27 @@ def is_asyncio(client: Client) -> bool:
 
 async def without_blocking(client: Client, function: Callable[..., Any], *args: Any) -> Any:
     """Calls `function` directly if `client` is an asyncio client, and in a thread otherwise."""
-    context = contextvars.copy_context()
-    result = function(*args) if is_asyncio(client) else await asyncio.wrap_future(
-        _threads(os.getpid()).submit(lambda: context.run(function, *args)))
-    return await result if inspect.isawaitable(result) else result
+    if is_asyncio(client):
+        result = function(*args)
+    else:
+        context = contextvars.copy_context()
+        threads = _threads(os.getpid())
+        result = await asyncio.wrap_future(threads.submit(lambda: context.run(function, *args)))
+    if inspect.isawaitable(result):
+        return await result
+    return result
 
 
 def _prepare(client: Any, name: Arg, *args: Arg) -> Callable[[], Any]:
-    # Prepares a command that sends and returns bytes, whatever the client's encoding options.
-    encoded = [arg.encode("utf-8", "surrogateescape") if isinstance(arg, str)
-               else arg.milliseconds() if isinstance(arg, Age) else arg for arg in args]
+    """Prepares a command that sends and returns bytes, whatever the client's encoding options."""
+    encoded: list[bytes | int] = []
+    for arg in args:
+        if isinstance(arg, str):
+            encoded.append(arg.encode("utf-8", "surrogateescape"))
+        elif isinstance(arg, Age):
+            encoded.append(arg.milliseconds())
+        else:
+            encoded.append(arg)
     options: dict[str, object] = {}
     # Skip NEVER_DECODE if the command has a response callback, as old callbacks reject the option.
     if name not in getattr(client, "response_callbacks", ()):
@@ -123,8 +134,9 @@ class Sender:
             return random.uniform(0, min(_PAUSE_S + waited_s, _POOL_PAUSE_MAX_S))
         if isinstance(error, Resent):
             raise library_of(self.client).ConnectionError(str(error)) from None
-        if isinstance(error, ERROR_REPLIES) and (kind := BY_CODE.get(str(error).partition(" ")[0])):
-            raise kind(str(error)) from None
+        code = str(error).partition(" ")[0]
+        if isinstance(error, ERROR_REPLIES) and code in BY_CODE:
+            raise BY_CODE[code](str(error)) from None
         reword(error, (arg for arg in command[1:] if arg != self.namespace))
         raise error
 
@@ -144,13 +156,16 @@ class Blocking(Sender, Blocks):
 
     def _send(self, command: Sequence[Arg], may_bypass: bool = True) -> Any:
         client: Any = self.client
-        is_direct, waited_s = may_bypass and _direct.is_plain(client), 0.0
+        is_direct = may_bypass and _direct.is_plain(client)
+        waited_s = 0.0
         while True:
             try:
-                return (_direct.execute(client.connection_pool, command) if is_direct
-                        else _prepare(client, *command)())
+                if is_direct:
+                    return _direct.execute(client.connection_pool, command)
+                return _prepare(client, *command)()
             except Exception as error:
-                waited_s += (pause := self._pause_or_raise(error, command, waited_s))
+                pause = self._pause_or_raise(error, command, waited_s)
+            waited_s += pause
             time.sleep(pause)
 
     def _run(self, plan: Plan[T]) -> T:
@@ -159,8 +174,10 @@ class Blocking(Sender, Blocks):
             while True:
                 if step is PAUSE:
                     time.sleep(_PAUSE_S)
+                    step = plan.send(None)
+                    continue
                 try:
-                    reply = step and self._send(step)
+                    reply = self._send(step)
                 except Exception as error:
                     step = plan.throw(error)
                 else:
@@ -191,7 +208,8 @@ class Awaiting(Sender, Awaits):
                     return await asyncio.shield(sending)  # A cancelled call still reads its reply.
                 return await sending
             except Exception as error:
-                waited_s += (pause := self._pause_or_raise(error, command, waited_s))
+                pause = self._pause_or_raise(error, command, waited_s)
+            waited_s += pause
             await asyncio.sleep(pause)
 
     async def _run(self, plan: Plan[T]) -> T:
@@ -200,8 +218,10 @@ class Awaiting(Sender, Awaits):
             while True:
                 if step is PAUSE:
                     await asyncio.sleep(_PAUSE_S)
+                    step = plan.send(None)
+                    continue
                 try:
-                    reply = step and await self._send(step)
+                    reply = await self._send(step)
                 except Exception as error:
                     step = plan.throw(error)
                 else:

@@ -3,7 +3,9 @@ response. Logins are explicit calls."""
 
 import asyncio
 import contextlib
+import functools
 import json
+import math
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from types import EllipsisType
@@ -16,9 +18,9 @@ from ._core import RequestSession
 from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
 from ._format import EXPIRES, LIFETIME, MAX_AGE, PRIVATE, TWO_WEEKS, converted_lifetime
-from ._socket_access import SocketAccess
 from ._lifetimes import LONGEST_S
-from ._state import ENDED, SUPERSEDED, UNKNOWN
+from ._socket_access import SocketAccess
+from ._state import SUPERSEDED, UNKNOWN
 from ._store import FindUser, Store, id_in
 from ._updates import Rules, register_session
 from ._wire import Awaits, Client, Plan, T, call, is_asyncio
@@ -68,13 +70,13 @@ class _UserFinder(Store):
             found = id_in(found)
         if found and isinstance(found, bool | Collection) and not isinstance(found, str):
             raise TypeError(f"The option user must find an id, not a {type(found).__name__}")
-        return str(found) if found or type(found) is int else ""
+        is_id = found or type(found) is int  # The id 0 is a user too.
+        return str(found) if is_id else ""
 
 
-def _checked(max_age: int | None) -> int | None:
+def _check_max_age(max_age: int | None) -> None:
     if max_age is not None and not (type(max_age) is int and 0 < max_age <= LONGEST_S):
         raise ValueError(f"max_age is {max_age!r}, must be 1 to {LONGEST_S} seconds")
-    return max_age
 
 
 class _Sessions:
@@ -101,7 +103,8 @@ class _Sessions:
             raise TypeError(f"secret must be a str or bytes, not a {type(secret).__name__}")
         self.cloakroom = self._calls(client, namespace)
         self._accepts_bearer = _bearer.checked(bearer)
-        self._idle = None if isinstance(max_age, EllipsisType) else _checked(max_age)
+        self._idle = None if isinstance(max_age, EllipsisType) else max_age
+        _check_max_age(self._idle)
         self._max_age = TWO_WEEKS if max_age is ... else self._idle
         loads_array = plain_json if serializer is json else None
         codec = Codec(serializer.dumps, serializer.loads, loads_array)
@@ -121,18 +124,24 @@ class _Sessions:
 class _Session(DeviceCalls):
     def __init__(self, sessions: _Sessions) -> None:
         self.data: dict[str, Any] = {}
-        self._sessions, self._client = sessions, sessions.cloakroom
+        self._sessions = sessions
+        self._client = sessions.cloakroom
         self._core = RequestSession(sessions._store, sessions._lifetime)
-        self._private: Data = {}  # The hidden fields with the cookie's lifetime and expiry time.
-        self._stored_user_in_data = ""  # The user according to the stored data.
-        self._prolonged = False
+        self._private: Data = {}  # The private fields with the cookie's lifetime and expiry time.
+        self._user_in_stored_data = ""  # Always empty without the option `user`.
+        self._extends_cookie = False  # Whether a write has confirmed that the cookie is due.
         register_session(self)
 
     @property
     def user(self) -> str | None:
-        named = self._sessions._user_in(self.data)
-        is_stored = named == self._stored_user_in_data or (named and not self._core.can_send_cookie)
-        return (self._core.user if is_stored else named) or None
+        user_in_data = self._sessions._user_in(self.data)
+        if user_in_data == self._user_in_stored_data:
+            return self._core.user or None
+        # The application has logged in or out by changing the data, which is not saved yet.
+        is_impossible_login = user_in_data and not self._core.can_send_cookie
+        if is_impossible_login:
+            return self._core.user or None
+        return user_in_data or None
 
     @property
     def id(self) -> str | None:
@@ -145,10 +154,14 @@ class _Session(DeviceCalls):
         core = self._core
         if self.is_bearer:
             return None
-        is_extended = self._prolonged and core.state is not SUPERSEDED
-        if value := core.new_cookie or (is_extended and core.token):
+        value = core.new_cookie
+        if not value and self._extends_cookie and core.state is not SUPERSEDED:
+            value = core.token
+        if value:
             return Cookie(value, self._private.get(MAX_AGE, self._sessions._max_age))
-        return Cookie("", 0) if core.has_ended and core.state is ENDED and self._cookie else None
+        if core.should_delete_cookie and self._cookie:
+            return Cookie("", 0)
+        return None
 
     @property
     def bearer_headers(self) -> dict[str, str]:
@@ -164,12 +177,12 @@ class _Session(DeviceCalls):
         Revoked."""
         if isinstance(user, bool) or not isinstance(user, str | int) or user == "":
             raise ValueError(f"The user must be a non-empty string or an integer, not {user!r}")
-        core, name = self._core, str(user)
-        private = {MAX_AGE: max_age} if _checked(max_age) else {}
-        if core.user not in ("", name):
-            self._show({})
-        core.auth_at = auth_at
-        yield from self._replace_id(lambda data: core.login(name, data), name, private)
+        _check_max_age(max_age)
+        name = str(user)
+        if self._core.user not in ("", name):
+            self._set_data({})  # One user's data must not pass to another.
+        self._core.auth_at = auth_at
+        yield from self._log_in(name, {MAX_AGE: max_age} if max_age else {})
 
     @call
     def reauth(self) -> Plan[None]:
@@ -195,8 +208,8 @@ class _Session(DeviceCalls):
         if keep_data and not self._core.refused_token:
             with contextlib.suppress(NoSession):
                 yield from self._write(self._core.log_out, "", self._private)
-                if self._stored_user_in_data:  # Reload the data, which drops the user's key after the logout.
-                    self._show(self._core.stored())
+                if self._user_in_stored_data:  # Reloading the data drops the user's key.
+                    self._set_data(self._core.stored())
                 return
         yield from self._core.log_out()
         self._drop()
@@ -205,7 +218,8 @@ class _Session(DeviceCalls):
     def increment(self, key: str, by: int = 1) -> Plan[int]:
         """Atomically adds to an integer on the server, so that no concurrent increment is lost."""
         yield from self._save(create=True)
-        self.data[key] = value = yield from self._core.increment(key, by)
+        value = yield from self._core.increment(key, by)
+        self.data[key] = value
         return value
 
     @call
@@ -218,11 +232,12 @@ class _Session(DeviceCalls):
         """Saves as `save` does, and returns the cookie to set, if any. Afterwards, a call that
         needs another cookie raises NoCookie. Pass False if shared caches may keep the response."""
         try:
-            yield from self._save(extend=extend_cookie)
+            yield from self._save(may_extend=extend_cookie)
         except NoSession:
-            # Raise only if changes were lost, not if the save merely extended the cookie.
-            if self._core.has_changed(self._with(self._private)):
-                self._show(self._core.stored())
+            # Another request has logged out, and nothing was stored. Raise only if changes were
+            # lost, not if the save merely tried to extend the cookie.
+            if self._core.has_changed(self._data_with(self._private)):
+                self._set_data(self._core.stored())
                 raise
         if self._core.has_two_ids:
             yield from self._core.settle_cookie()
@@ -234,97 +249,115 @@ class _Session(DeviceCalls):
             self._core.detect_bearer(header, cookie)
         return self._core.presented_id(cookie) if self.is_bearer else cookie
 
-    def _open(self, cookie: str | None, meta: Mapping[str, str] | None,
+    def _open(self, cookie: str | None, meta: Mapping[str, str] | None, *,
               can_set_cookie: bool, form: tuple[str, ...] = ()) -> Plan[None]:
-        self._cookie, self._core.meta = cookie, meta or {}
-        self._core.can_send_cookie = can_set_cookie
+        core = self._core
+        self._cookie = cookie
+        core.meta = meta or {}
+        core.can_send_cookie = can_set_cookie
         if not can_set_cookie:
-            self._core.socket_access = SocketAccess(self._core.store)
-        self._core.request_cookie, self._core.form = cookie, form
+            core.socket_access = SocketAccess(core.store)
+        core.request_cookie = cookie
+        core.form = form
         if cookie:
-            self._show((yield from self._core.open(cookie)))
+            data = yield from core.open(cookie)
+            self._set_data(data)
 
-    def _logged_in(self) -> Plan[RequestSession]:
+    def _with_login_stored(self) -> Plan[RequestSession]:
         if self.user:
             yield from self._save_user()
         return self._core
 
     def _save_user(self) -> Plan[bool]:
         """Saves a login or logout made by changing the data. Returns whether the id changed."""
-        core, named = self._core, self._sessions._user_in(self.data)
-        if named == self._stored_user_in_data or named == core.user:
+        core = self._core
+        user = self._sessions._user_in(self.data)
+        if user in (self._user_in_stored_data, core.user):
             return False
-        if named:
-            yield from self._replace_id(lambda data: core.login(named, data), named, {})
-        else:
-            try:
-                yield from self._write(core.log_out, "", self._private)
-            except NoSession:
-                if core.socket_access and core.socket_access.is_out_of_reach:
-                    raise
-                self._drop()  # The whole session has ended, not only its login.
-        return bool(named)
+        if user:
+            yield from self._log_in(user, {})
+            return True
+        try:
+            yield from self._write(core.log_out, "", self._private)
+        except NoSession:
+            if core.socket_access and core.socket_access.is_out_of_reach:
+                raise
+            self._drop()  # The whole session has ended, not only its login.
+        return False
+
+    def _log_in(self, user: str, private: Data) -> Plan[None]:
+        return self._replace_id(functools.partial(self._core.login, user), user, private)
 
     def _renew(self) -> Plan[None]:
         return self._replace_id(self._core.renew, self._core.user, self._private)
 
-    def _save(self, extend: bool = True, create: bool = False) -> Plan[None]:
-        """Saves the session. Extends the cookie only if a write confirms that its id is current."""
+    def _save(self, *, may_extend: bool = True, create: bool = False) -> Plan[None]:
+        """Saves the session. With `create`, it starts one even if there is no data."""
         yield from self._save_user()
-        core, dated = self._core, self._dated(self._private)
-        age = dated.get(EXPIRES, 0) - self._private.get(EXPIRES, float("inf"))
+        core = self._core
+        extended = self._with_new_expiry(self._private)
         if core.token is None:
             if self.data or create:
-                yield from self._write(core.commit, "", dated)
-        elif (age > 1 + (self._sessions._lifetime(dated) or TWO_WEEKS) // 100
-              and extend and core.can_send_cookie and core.state is not UNKNOWN
-              and not self.is_bearer):
-            yield from self._write(core.commit, core.user, dated)
-            self._prolonged = True
-        elif core.has_changed(self._with(self._private)):
+                yield from self._write(core.commit, "", extended)
+        elif may_extend and self._is_cookie_due(extended):
+            # Send the cookie again only after a write has confirmed that its id is current.
+            yield from self._write(core.commit, core.user, extended)
+            self._extends_cookie = True
+        elif core.has_changed(self._data_with(self._private)):
             yield from self._write(core.commit, core.user, self._private)
 
-    def _dated(self, private: Data) -> Data:
-        """Returns the hidden fields plus the cookie's expiry time, counted from now."""
+    def _is_cookie_due(self, extended: Data) -> bool:
+        """Whether a hundredth of the cookie's lifetime has passed, and it can be sent again."""
+        age_s = extended.get(EXPIRES, 0) - self._private.get(EXPIRES, math.inf)
+        lifetime_s = self._sessions._lifetime(extended) or TWO_WEEKS
+        if age_s <= 1 + lifetime_s // 100:
+            return False
+        return self._core.can_send_cookie and self._core.state is not UNKNOWN and not self.is_bearer
+
+    def _with_new_expiry(self, private: Data) -> Data:
+        """Returns the private fields plus the cookie's expiry time, counted from now."""
         max_age = private.get(MAX_AGE, self._sessions._max_age)
         return private | {EXPIRES: int(_clock.now()) + max_age} if max_age else private
 
-    def _with(self, private: Data) -> Data:
+    def _data_with(self, private: Data) -> Data:
         """Returns the data to store. The application's keys cannot replace private fields."""
         return {key: value for key, value in self.data.items() if key not in PRIVATE} | private
 
-    def _write(self, operation: Callable[[Data], Plan[None]], user: str, private: Data) -> Plan[None]:
-        data = self._with(private) | {_USER: user}
+    def _write(self, operation: Callable[[Data], Plan[None]], user: str,
+               private: Data) -> Plan[None]:
+        data = self._data_with(private) | {_USER: user}
         yield from operation(data)
-        self._private, self._stored_user_in_data = private, self._sessions._user_in(data)
+        self._private = private
+        self._user_in_stored_data = self._sessions._user_in(data)
 
     def _replace_id(self, operation: Callable[[Data], Plan[None]], user: str,
                     private: Data) -> Plan[None]:
         """Saves the session under a new id. On failure, discards the changes so that they cannot be
         saved under the old id later."""
         try:
-            yield from self._write(operation, user, self._dated(private))
+            yield from self._write(operation, user, self._with_new_expiry(private))
         except BaseException:
-            self._show(self._core.stored())
+            self._set_data(self._core.stored())
             raise
 
-    def _show(self, stored: Data) -> None:
+    def _set_data(self, stored: Data) -> None:
+        """Replaces the application's data with stored data, and sets the private fields aside."""
         stored.pop(_USER, None)
         self._private = {key: stored.pop(key) for key in (MAX_AGE, EXPIRES) if key in stored}
         for key in list(self.data):  # Avoid `clear`, which logs out an ASGI session.
             del self.data[key]
         self.data.update(stored)
-        self._stored_user_in_data = self._sessions._user_in(stored)
+        self._user_in_stored_data = self._sessions._user_in(stored)
 
     def _users_data(self) -> Data | None:
         return self.data if self.user == self._core.user else None
 
     def _logs_in_by_data(self) -> bool:
-        return bool(self._stored_user_in_data)
+        return bool(self._user_in_stored_data)
 
     def _drop(self) -> None:
         self._core.drop()
-        self._show({})
+        self._set_data({})
 
 
 class Session(_Session, Devices):
@@ -338,10 +371,10 @@ class AsyncSession(_Session, Awaits):
 
     def __init__(self, sessions: "AsyncSessions") -> None:
         super().__init__(sessions)
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     async def _run(self, plan: Plan[T]) -> T:
-        async with self._turn:
+        async with self._lock:
             # Let a cancelled call clean up before the next one runs.
             with contextlib.closing(plan):
                 return await self._client._run(plan)
@@ -361,7 +394,8 @@ class Sessions(_Sessions):
         pass the request's method and path as `form`. With `bearer`, pass a function that finds a
         request header as `header`, and None for a missing cookie."""
         session = Session(self)
-        session._run(session._open(session._id_in(cookie, header), meta, can_set_cookie, form))
+        cookie = session._id_in(cookie, header)
+        session._run(session._open(cookie, meta, can_set_cookie=can_set_cookie, form=form))
         return session
 
 
@@ -376,5 +410,5 @@ class AsyncSessions(_Sessions):
                    header: _bearer.FindHeader | None = None) -> AsyncSession:
         session = AsyncSession(self)
         cookie = session._id_in(cookie, header)
-        await session._run(session._open(cookie, meta, can_set_cookie, form))
+        await session._run(session._open(cookie, meta, can_set_cookie=can_set_cookie, form=form))
         return session

@@ -41,6 +41,16 @@ def _is_https(scope: Scope) -> bool:
                 or re.match(r'(?i)[^,]*\bproto="?https\b', header(scope, b"forwarded")))
 
 
+def _flags(path: str, domain: str | None, same_site: str, partitioned: bool) -> list[str]:
+    flags = [f"Path={path}"]
+    if domain:
+        flags.append(f"Domain={domain}")
+    flags += "HttpOnly", f"SameSite={same_site.title()}"
+    if partitioned:
+        flags.append("Partitioned")
+    return flags
+
+
 class CookieFormat:
     """Reads and formats the session cookie. A mounted application, such as SQLAdmin, may have its
     own session middleware with the same cookie name. That cookie is renamed for the browser, so
@@ -51,16 +61,19 @@ class CookieFormat:
         if same_site.lower() not in ("lax", "strict", "none"):
             raise ValueError(f"same_site is {same_site!r}, must be 'lax', 'strict' or 'none'")
         attributes: dict[str, Any] = {"path": path, "domain": domain, "httponly": True}
-        if needs_secure(name, attributes | ({"partitioned": True} if partitioned else {})):
+        if partitioned:
+            attributes["partitioned"] = True
+        if needs_secure(name, attributes):
             if https_only is False:
-                raise ValueError(f"Browsers accept the {'partitioned ' * partitioned}cookie {name} "
-                                 "only with https_only")
+                kind = "partitioned cookie" if partitioned else "cookie"
+                raise ValueError(f"Browsers accept the {kind} {name} only with https_only")
             https_only = True
         elif https_only is None and same_site.lower() == "none":
             https_only = True
-        self._name, self._inner_name, self._https_only = name, f"{name}-inner", https_only
-        self._flags = [f"Path={path}", *([f"Domain={domain}"] if domain else []), "HttpOnly",
-                       f"SameSite={same_site.title()}", *(["Partitioned"] if partitioned else [])]
+        self._name = name
+        self._inner_name = f"{name}-inner"
+        self._https_only = https_only
+        self._flags = _flags(path, domain, same_site, partitioned)
 
     def take(self, scope: Scope) -> str | None:
         """Reads the session cookie, and restores the cookie name for an inner middleware."""
@@ -85,10 +98,12 @@ class CookieFormat:
                    for name, value in headers)
 
     def line(self, scope: Scope, cookie: Cookie, is_guest: bool = False) -> tuple[str, str]:
-        parts = [f"{self._name}{GUEST * is_guest}={cookie.value}", *self._flags]
+        name = self._name + GUEST if is_guest else self._name
+        parts = [f"{name}={cookie.value}", *self._flags]
         if cookie.max_age is not None:
             parts.append(f"Max-Age={cookie.max_age}")
-        if _is_https(scope) if self._https_only is None else self._https_only:
+        is_secure = _is_https(scope) if self._https_only is None else self._https_only
+        if is_secure:
             parts.append("Secure")
         return "set-cookie", "; ".join(parts)
 

@@ -20,16 +20,22 @@ def header_finder(scope: Scope) -> Callable[[str], str]:
     return lambda name: header(scope, name.encode())
 
 
+def _has_no_body(scope: Scope) -> bool:
+    if scope["type"] != "http" or header(scope, b"transfer-encoding"):
+        return False
+    length = header(scope, b"content-length")
+    if length:
+        return length == "0"
+    return scope.get("method") in ("GET", "HEAD")
+
+
 def contents(scope: Scope) -> Contents:
     """Returns a request's headers, URL and cookies. Its body and WebSocket messages are available
     only to the application."""
-    length = header(scope, b"content-length")
-    is_empty = scope["type"] == "http" and not header(scope, b"transfer-encoding") and (
-        length == "0" or (not length and scope.get("method") in ("GET", "HEAD")))
     unquote: Callable[[str], Any] = SimpleCookie().value_decode
     cookies = [unquote(each)[0] for each in cookies_of(scope).values()]
     url = [scope.get("path", ""), scope.get("query_string", b"").decode("latin-1")]
-    return Contents(decoded(scope), url + cookies, b"" if is_empty else None)
+    return Contents(decoded(scope), url + cookies, b"" if _has_no_body(scope) else None)
 
 
 async def respond(answer: Answer, send: Send) -> None:
@@ -43,11 +49,16 @@ async def answer_proof(device: DeviceCheck, sender: Sender, scope: Scope, send: 
     if not device.is_proof(scope.get("method"), scope["path"], header_finder(scope)):
         return False
     query = scope.get("query_string", b"").decode("latin-1")
-    await respond(await _run(sender, device.answer(header_finder(scope), query)), send)
+    answer = await _run(sender, device.answer(header_finder(scope), query))
+    await respond(answer, send)
     return True
 
 
-async def with_device_headers(device: DeviceCheck | None, sender: Sender, start: Message) -> Message:
-    if device and (added := await _run(sender, device.headers())):
-        return {**start, "headers": encoded(made_private([*decoded(start), *added]))}
-    return start
+async def with_device_headers(device: DeviceCheck | None, sender: Sender,
+                              start: Message) -> Message:
+    if not device:
+        return start
+    added = await _run(sender, device.headers())
+    if not added:
+        return start
+    return {**start, "headers": encoded(made_private([*decoded(start), *added]))}

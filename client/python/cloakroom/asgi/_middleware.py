@@ -10,8 +10,8 @@ from .._binding import DeviceCheck, device_options, unavailable
 from .._cookies import is_shared, made_private
 from .._devices import device_meta
 from .._errors import RefreshPending
-from .._socket_access import SocketAccess
 from .._presented import PresentedTokens
+from .._socket_access import SocketAccess
 from .._store import FindUser
 from .._wire import Client
 from ..core import AsyncSessions, MaxAge
@@ -26,7 +26,7 @@ def _device(scope: Scope) -> Mapping[str, str]:
                         "REMOTE_ADDR": (scope.get("client") or [""])[0]})
 
 
-def _is_automatic(scope: Scope) -> bool:
+def _acts_as_socket(scope: Scope) -> bool:
     """Whether this is a Socket.IO or EventSource request, which does not count as activity."""
     return b"EIO=" in scope.get("query_string", b"") or (
         scope.get("method") == "GET" and header(scope, b"accept") == "text/event-stream")
@@ -56,7 +56,9 @@ class SessionMiddleware:
                  bind_to_device: bool | Mapping[str, Any] = False,
                  record_addresses: bool = False, secret: str | bytes | None = None,
                  bearer: bool = False) -> None:
-        self.app, self._meta, self._skip = app, meta, skip
+        self.app = app
+        self._meta = meta
+        self._skip = skip
         self._cookie = CookieFormat(session_cookie, path, domain, same_site, https_only,
                                     partitioned)
         options = device_options(bind_to_device, record_addresses)
@@ -65,13 +67,15 @@ class SessionMiddleware:
             "partitioned": partitioned})
         self._sessions = AsyncSessions(client, namespace, max_age=max_age, serializer=serializer,
                                        user=user, secret=secret, bearer=bearer)
+        self._id_headers = "Cookie, Authorization" if bearer else "Cookie"
         if user is None:
             self._sessions.cloakroom._rules.login_key = LOGIN_KEY
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] not in ("http", "websocket"):
             return await self.app(scope, receive, send)
-        if not (options := self._device_options) or not options.binds:
+        options = self._device_options
+        if not options or not options.binds:
             return await self._serve(scope, receive, send)
         with contextlib.closing(PresentedTokens(
                 self._sessions.cloakroom.namespace, options.checks(cookies_of(scope)),
@@ -79,9 +83,12 @@ class SessionMiddleware:
             await self._serve(scope, receive, send)
 
     async def _serve(self, scope: Scope, receive: Receive, send: Send) -> None:
-        session, before_headers = self._new_session(scope), scope["type"] == "http"
-        if session._device and await answer_proof(session._device, session._client, scope, send):
-            return
+        session = self._new_session(scope)
+        if session._device:
+            is_answered = await answer_proof(session._device, session._client, scope, send)
+            if is_answered:
+                return
+        before_headers = scope["type"] == "http"
         try:
             await self._open(scope, session)
         except RefreshPending as error:
@@ -89,40 +96,46 @@ class SessionMiddleware:
                 raise
             return await respond(unavailable(error), send)
 
-        async def store_logout() -> None:
-            """Saves a logout immediately, since a socket or stream may stay open for long."""
-            if not before_headers:
-                await session._store_user()
-
+        # A socket or stream may stay open for long, so each of its messages first saves a logout.
         async def commit_and_send(message: Message) -> None:
             nonlocal before_headers
-            await store_logout()
+            if not before_headers:
+                await session._store_user()
             if message["type"] == "http.response.start":
-                message, before_headers = await self._commit(scope, session, message), False
+                message = await self._commit(scope, session, message)
+                before_headers = False
             await send(message)
 
         async def log_out_and_receive() -> Message:
-            await store_logout()
+            await session._store_user()
             return await receive()
 
         try:
             await self.app(scope, receive if before_headers else log_out_and_receive,
                            commit_and_send)
         except Exception:
-            # Send the error response here, because the framework's error page comes from an outer
-            # middleware and would lack the new session cookie.
-            if before_headers and (session._core.new_bearer or (
-                    session.cookie and session.cookie.value)):
-                headers = self._with_id(scope, session, [("content-type", "text/plain")])
-                await send(await with_device_headers(session._device, session._client, {
-                    "type": "http.response.start", "status": 500, "headers": encoded(headers)}))
-                await send({"type": "http.response.body", "body": b"Internal Server Error"})
+            if before_headers:
+                await self._send_new_id_after_error(scope, session, send)
             if session._cleared:
                 await session.logout()
             raise
         finally:
             session._core.can_send_cookie = False
         await session._finish()  # Save changes made by a stream, a background task or a WebSocket.
+
+    async def _send_new_id_after_error(self, scope: Scope, session: Session, send: Send) -> None:
+        """The request has failed. If it has replaced the id, or may have because a reply was lost,
+        the browser needs the new cookie. The framework's error page comes from an outer middleware
+        and would lack it, so send one here."""
+        cookie = session.cookie
+        has_new_id = session._core.new_bearer or (cookie and cookie.value)
+        if not has_new_id:
+            return
+        headers = self._with_id(scope, session, [("content-type", "text/plain")])
+        start: Message = {"type": "http.response.start", "status": 500, "headers": encoded(headers)}
+        start = await with_device_headers(session._device, session._client, start)
+        await send(start)
+        await send({"type": "http.response.body", "body": b"Internal Server Error"})
 
     def _new_session(self, scope: Scope) -> Session:
         session = Session(self._sessions)
@@ -137,11 +150,12 @@ class SessionMiddleware:
     async def _open(self, scope: Scope, session: Session) -> None:
         cookie = session._core.presented_id(self._cookie.take(scope))
         if self._skip and self._skip(scope):
-            cookie, session._core.is_skipped = None, True
-        elif _is_automatic(scope):
+            cookie = None
+            session._core.is_skipped = True
+        elif _acts_as_socket(scope):
             session._core.socket_access = SocketAccess(session._core.store)
-        await session._run(session._open(cookie, session._core.meta, scope["type"] == "http",
-                                         form_of(scope)))
+        await session._run(session._open(cookie, session._core.meta, form=form_of(scope),
+                                         can_set_cookie=scope["type"] == "http"))
         scope["session"] = session
         await watch_session(scope)
 
@@ -149,19 +163,23 @@ class SessionMiddleware:
         """Adds the session's cookie or bearer token, if the client needs one."""
         if token := session._core.new_bearer:
             return with_token(headers, token)
-        if not (cookie := session.cookie):
+        cookie = session.cookie
+        if not cookie:
             return headers
         return made_private([*headers, self._cookie.line(scope, cookie, session._core.is_guest)])
 
     async def _commit(self, scope: Scope, session: Session, start: Message) -> Message:
-        headers, inner = decoded(start), scope.get("session")
+        """Saves the session, and adds its headers to the message that starts the response."""
+        headers = decoded(start)
+        inner = scope.get("session")  # A mounted application may have replaced it with its own.
         if not isinstance(inner, Session) or inner._client.namespace != session._client.namespace:
             headers = self._cookie.rename_inner(headers)
         elif inner is session and self._cookie.is_deleted_by(headers):
             session.clear()  # Deleting the cookie is a logout, as with Starlette's signed cookies.
-        cookie = await session._finish(not session._core.socket_access and not is_shared(headers))
+        may_extend = not session._core.socket_access and not is_shared(headers)
+        cookie = await session._finish(extend_cookie=may_extend)
         headers = self._with_id(scope, session, headers)
         if cookie or session.accessed:
-            headers.append(("vary", "Cookie" + ", Authorization" * self._sessions._accepts_bearer))
+            headers.append(("vary", self._id_headers))
         return await with_device_headers(session._device, session._client,
                                          {**start, "headers": encoded(headers)})

@@ -21,7 +21,8 @@ class Session(AsyncSession, dict[str, Any]):
     def __init__(self, sessions: AsyncSessions) -> None:
         super().__init__(sessions)
         self.data = self
-        self.accessed = self._cleared = False
+        self.accessed = False
+        self._cleared = False  # Whether `clear` has logged out, and that is not stored yet.
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Copies and pickles of a session contain only its data."""
@@ -29,7 +30,9 @@ class Session(AsyncSession, dict[str, Any]):
 
     @property
     def user(self) -> str | None:
-        return (self._sessions._user_in(self) or None) if self._cleared else super().user
+        if self._cleared:
+            return self._sessions._user_in(self) or None
+        return super().user
 
     @property
     def id(self) -> str | None:
@@ -50,18 +53,19 @@ class Session(AsyncSession, dict[str, Any]):
     def clear(self) -> None:
         """Logs out by clearing the data, as in Starlette. The stored session ends at the next
         session operation or commit."""
-        self._show({})
+        self._set_data({})
         self._cleared = True
 
     def pop(self, key: str, *default: Any) -> Any:
         """Removes a key. Removing the user's key logs out, even if that key is hidden because the
         request failed the device check."""
-        naming = self._sessions._store.user_finder
-        self._cleared |= bool(self._core.refused_token and naming and key == naming.user)
+        finder = self._sessions._store.user_finder
+        if self._core.refused_token and finder and key == finder.user:
+            self._cleared = True
         return super().pop(key, *default)
 
     async def logout(self, *, keep_data: bool = False) -> None:  # type: ignore[override]
-        if keep_data and not self._core.user and not self._sessions._store.user_finder:
+        if keep_data and not self._core.user and self._uses_login_key():
             # The session is anonymous on the server, so removing the key is enough to log out.
             self.pop(LOGIN_KEY, None)
             await self._store_user()
@@ -69,55 +73,70 @@ class Session(AsyncSession, dict[str, Any]):
 
     async def _store_user(self) -> None:
         """Saves a logout that was made by changing the data. Raises if the change is a login."""
-        if (self._cleared or self._sessions._user_in(self) != self._stored_user_in_data
+        if (self._cleared or self._sessions._user_in(self) != self._user_in_stored_data
                 or self._changes_login_key()):
             await self._run(self._save_user())
 
-    def _show(self, stored: Data) -> None:
-        super()._show(stored)
+    def _set_data(self, stored: Data) -> None:
+        super()._set_data(stored)
         if self._core.socket_access and self.get(LOGIN_KEY) and not self._core.user:
             self._core.socket_access.has_login_in_data = True
 
+    def _uses_login_key(self) -> bool:
+        """Without the option `user`, the application may keep a login in LOGIN_KEY, in a session
+        that the server considers anonymous."""
+        return self._sessions._store.user_finder is None
+
     def _changes_login_key(self) -> bool:
-        return (not self._sessions._store.user_finder and self._core.token is not None
+        """Whether LOGIN_KEY has changed in a session that is already stored."""
+        return (self._uses_login_key() and self._core.token is not None
                 and self._core.changes_key(LOGIN_KEY, self))
 
     def _save_user(self) -> Plan[bool]:
-        """Saves a login or logout made through the data. A login replaces the session id, so that
-        an earlier cookie stays anonymous, as with Starlette's signed cookies."""
-        core, has_login = self._core, bool(self.get(LOGIN_KEY))
-        if has_login and not self._sessions._store.user_finder and core.changes_key(LOGIN_KEY, self):
+        """Saves a login or logout made through the data. Returns whether the id changed."""
+        core = self._core
+        if self.get(LOGIN_KEY) and self._uses_login_key() and core.changes_key(LOGIN_KEY, self):
             core.ignore_request_cookie()
         if not self._changes_login_key():
             return (yield from super()._save_user())
-        is_logout = not has_login
         if not is_profile_of(self.get(LOGIN_KEY), core.user):
-            core.seen_version, core.updated_keys = 0, frozenset()  # An update of the profile must not undo this.
-        try:
-            if is_logout and not self._core.can_send_cookie:
-                yield from self._write(self._core.commit, self._core.user, self._private)
-            else:
-                yield from self._renew(has_grace=False)
-        except NoSession:
-            if not is_logout:
-                raise
-            yield from self._core.log_out()  # A logout works even if the session has a newer id.
-            self._drop()
+            core.allow_overwriting_updates()  # An update of the old profile must not undo this.
+        if self.get(LOGIN_KEY):
+            # Replace the id, so that an earlier cookie stays anonymous, as with Starlette's signed
+            # cookies.
+            yield from self._renew(has_grace=False)
+        else:
+            yield from self._save_without_login_key()
         return True
+
+    def _save_without_login_key(self) -> Plan[None]:
+        core = self._core
+        try:
+            if core.can_send_cookie:
+                yield from self._renew(has_grace=False)
+            else:
+                yield from self._write(core.commit, core.user, self._private)
+        except NoSession:
+            yield from core.log_out()  # A logout works even if the session has a newer id.
+            self._drop()
 
     def _renew(self, has_grace: bool = True) -> Plan[None]:
         core = self._core
-        is_login = not self._sessions._store.user_finder and bool(core.stored().get(LOGIN_KEY))
-        renew = functools.partial(core.renew, has_grace=has_grace, is_login=is_login)
+        has_login = self._uses_login_key() and bool(core.stored().get(LOGIN_KEY))
+        renew = functools.partial(core.renew, has_grace=has_grace, has_login_in_data=has_login)
         return self._replace_id(renew, core.user, self._private)
 
-    async def _finish(self, extend_cookie: bool = False) -> Cookie | None:
-        """Commits the session for the middleware. Discards the changes if the session has ended."""
+    async def _finish(self, *, extend_cookie: bool = False) -> Cookie | None:
+        """Commits the session for the middleware. If another request has logged out meanwhile, the
+        changes are dropped with a warning, and the response goes out without a cookie."""
         try:
             await self.commit(extend_cookie=extend_cookie)
         except NoSession:
-            if self._core.socket_access is not None and await self._run(self._core.socket_access.may_live_on()):
-                raise
+            if self._core.socket_access:
+                # If the session lives on under an id that this socket lacks, data has been lost.
+                may_live_on = await self._run(self._core.socket_access.may_live_on())
+                if may_live_on:
+                    raise
             warn_of_dropped_save()
         self._core.end_headers()
         return self.cookie

@@ -30,7 +30,8 @@ class _Refused(Exception):
 async def watch_session(scope: Scope) -> None:
     """Starts watching the socket's session, if CloakroomSocketMiddleware is an outer layer. The
     session middleware calls this function, so that the application's own session is watched."""
-    socket, session = scope.get(SOCKET), scope.get("session")
+    socket = scope.get(SOCKET)
+    session = scope.get("session")
     if socket and not socket.watch and isinstance(session, DeviceCalls):
         socket.watch = await socket.watcher.watch(session, socket.ended.set_result)
         scope["cloakroom.watch"] = socket.watch
@@ -43,7 +44,10 @@ class _Socket:
 
     def __init__(self, watcher: AsyncWatcher, codes: Mapping[str, int], scope: Scope,
                  receive: Receive, send: Send) -> None:
-        self.watcher, self._codes, self._receive, self._send = watcher, codes, receive, send
+        self.watcher = watcher
+        self._codes = codes
+        self._receive = receive
+        self._send = send
         # Browsers fail a handshake that accepts none of the subprotocols that they have offered.
         self._subprotocol = next(iter(scope.get("subprotocols") or ()), None)
         self.watch: AsyncWatch | None = None
@@ -51,16 +55,19 @@ class _Socket:
         self.accepted = False
         # The pending read, which survives a cancelled `receive`.
         self._incoming: asyncio.Future[Message] | None = None
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     async def receive(self) -> Message:
-        async with self._turn:
+        async with self._lock:
             if not self.ended.done():
-                incoming = self._incoming = self._incoming or asyncio.ensure_future(self._receive())
+                if self._incoming is None:
+                    self._incoming = asyncio.ensure_future(self._receive())
+                incoming = self._incoming
                 await self.until_ended_or(incoming)
             if self.ended.done():
                 return self._closing("websocket.disconnect")
-            self._incoming, message = None, incoming.result()
+            message = incoming.result()
+            self._incoming = None
         if message["type"] == "websocket.disconnect":
             self.stop()
         return message
@@ -70,7 +77,8 @@ class _Socket:
             # Drop the message silently, or Channels would skip the consumer's `disconnect`.
             return await asyncio.sleep(0)
         if message["type"] == "websocket.accept":
-            self.accepted, self._subprotocol = True, message.get("subprotocol")
+            self.accepted = True
+            self._subprotocol = message.get("subprotocol")
         await self._send(message)
 
     async def until_ended_or(self, other: "asyncio.Future[Any]") -> None:
@@ -104,7 +112,9 @@ class CloakroomSocketMiddleware:
 
     def __init__(self, app: App, *, check_every: float = 10, max_outage: float = 30,
                  close_codes: Mapping[str, int] | None = None) -> None:
-        self.app, self._warned, self._codes = app, False, dict(close_codes or {})
+        self.app = app
+        self._warned = False
+        self._codes = dict(close_codes or {})
         for reason, code in self._codes.items():
             if reason not in _CODES or code not in range(3000, 5000):
                 raise ValueError(f"close_codes has {reason!r}: {code!r}, must map some of "
@@ -123,7 +133,8 @@ class CloakroomSocketMiddleware:
                 await asyncio.wait([serving], timeout=_CLEANUP_S)
         finally:
             socket.stop()
-            if serving.cancel():
+            if not serving.done():
+                serving.cancel()
                 await asyncio.wait([serving])
         if not serving.cancelled():
             serving.result()

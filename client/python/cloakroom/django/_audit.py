@@ -25,6 +25,15 @@ def _is_refused(session: SessionBase, user: Any) -> bool:
             and not (user and backend.user_can_authenticate(user)))
 
 
+def _hashes_of(user: Any) -> set[str] | None:
+    if not hasattr(user, "get_session_auth_hash"):
+        return None
+    hashes = {user.get_session_auth_hash()}
+    if hasattr(user, "get_session_auth_fallback_hash"):  # These are for previous secret keys.
+        hashes.update(user.get_session_auth_fallback_hash())
+    return hashes
+
+
 def _valid_hashes(sessions: list[SessionBase]) -> list[set[str] | None]:
     """Returns the auth hashes that Django currently accepts for each session, or None if its user
     is unknown. The set is empty for a deleted or inactive user."""
@@ -35,27 +44,33 @@ def _valid_hashes(sessions: list[SessionBase]) -> list[set[str] | None]:
         users = model._base_manager.in_bulk({each for each in ids if each is not None})
     finally:
         close_old_connections()
-    hashes = {id: {user.get_session_auth_hash(),
-                   *getattr(user, "get_session_auth_fallback_hash", tuple)()}
-              for id, user in users.items() if hasattr(user, "get_session_auth_hash")}
-    return [set() if id is not None and _is_refused(session, users.get(id)) else hashes.get(id)
-            for session, id in zip(sessions, ids)]
+    hashes = {id: _hashes_of(user) for id, user in users.items()}
+    valid: list[set[str] | None] = []
+    for session, id in zip(sessions, ids):
+        is_refused = id is not None and _is_refused(session, users.get(id))
+        valid.append(set() if is_refused else hashes.get(id))
+    return valid
 
 
 def _outdated(sessions: list[SessionBase]) -> dict[int, set[str]]:
-    if not (hashed := [session for session in sessions if session.get(auth.HASH_SESSION_KEY)]):
+    hashed = [session for session in sessions if session.get(auth.HASH_SESSION_KEY)]
+    if not hashed:
         return {}
     return {id(session): valid for session, valid in zip(hashed, _valid_hashes(hashed))
             if valid is not None and session.get(auth.HASH_SESSION_KEY) not in valid}
 
 
-def _settle(session: SessionBase, valid: set[str]) -> Reason:
+def _end_unless_updated(session: SessionBase, valid: set[str]) -> Reason:
     """Ends the session after a password change, unless it already has the new password hash or a
     new token. Returns the reason for closing the socket."""
-    core, current = session._core, session._new_core()
+    core = session._core
+    current = session._new_core()
     current.socket_access = core.socket_access
-    data = session._client._run(current.open(core.token)) if core.token else {}
-    if data.get(auth.HASH_SESSION_KEY) in valid or (core.socket_access and core.socket_access.is_replaced):
+    data = {}
+    if core.token:
+        data = session._client._run(current.open(core.token))
+    has_new_token = core.socket_access and core.socket_access.is_replaced
+    if data.get(auth.HASH_SESSION_KEY) in valid or has_new_token:
         return "reauth"
     session._client._run(current.log_out())
     return "ended"
@@ -66,5 +81,10 @@ async def audit(sessions: list[SessionBase]) -> list[Reason | None]:
     outdated = await sync_to_async(_outdated)(sessions)
     if outdated:
         await asyncio.sleep(_SETTLE_S)
-    return [await sync_to_async(_settle)(session, outdated[id(session)])
-            if id(session) in outdated else None for session in sessions]
+    reasons: list[Reason | None] = []
+    for session in sessions:
+        reason = None
+        if id(session) in outdated:
+            reason = await sync_to_async(_end_unless_updated)(session, outdated[id(session)])
+        reasons.append(reason)
+    return reasons

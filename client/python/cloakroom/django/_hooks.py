@@ -14,7 +14,7 @@ from django.http.response import HttpResponseBase
 from django.utils.cache import patch_cache_control, patch_vary_headers
 
 from .._bearer import with_token
-from .._binding import GUEST
+from .._binding import GUEST, DeviceCheck
 from .._errors import Error, RefreshPending
 from .._redis_py import CLIENT_ERRORS
 from .._state import LOGGED_IN, SUPERSEDED
@@ -30,7 +30,7 @@ class SessionMiddleware(middleware.SessionMiddleware):  # type: ignore[misc]
     def process_request(self, request: Any) -> Any:
         answer = super().process_request(request)
         if isinstance(request.session, SessionStore):
-            request.session._describe(request)
+            request.session._record_meta(request)
         return answer
 
 
@@ -40,7 +40,7 @@ def _store_login(request: Any = None, **_: Any) -> None:
     session = getattr(request, "session", None)
     if not isinstance(session, SessionStore) or not session.modified:
         return
-    session._describe(request)
+    session._record_meta(request)
     if not getattr(request, "resolver_match", None):  # A middleware's login is an automatic one.
         session._core.mark_login_automatic()
     try:
@@ -58,8 +58,9 @@ def _send_new_cookie(session: SessionStore, response: Any, value: str) -> None:
     if name in response.cookies and response.cookies[name].value == value:
         return
     response.cookies.pop(name, None)
+    max_age = None if session.get_expire_at_browser_close() else session.get_expiry_age()
     response.set_cookie(
-        name, value, None if session.get_expire_at_browser_close() else session.get_expiry_age(),
+        name, value, max_age,
         domain=settings.SESSION_COOKIE_DOMAIN, path=settings.SESSION_COOKIE_PATH,
         secure=settings.SESSION_COOKIE_SECURE, httponly=settings.SESSION_COOKIE_HTTPONLY,
         samesite=settings.SESSION_COOKIE_SAMESITE)
@@ -87,50 +88,50 @@ def _send_bearer_token(request: Any, response: Any) -> None:
 def _process_request(self: Any, request: Any) -> Any:
     """Returns the response if the request is a device proof. Such requests get no session."""
     _django_process_request(self, request)
-    if not isinstance(session := request.session, SessionStore):
+    session = request.session
+    if not isinstance(session, SessionStore):
         return None
-    session._check_device(request)
+    session._apply_client_options(request)
     if session.is_bearer:  # No other site can make a browser send such a request.
         request._dont_enforce_csrf_checks = True
-    session._core.request_cookie, session._core.form = session._cookie, (request.method, request.path)
-    if not session._device or not session._device.is_proof(
-            request.method, request.path_info, header_finder(request)):
+    session._core.request_cookie = session._cookie
+    session._core.form = request.method, request.path
+    device = session._device
+    if not device or not device.is_proof(request.method, request.path_info, header_finder(request)):
         return None
-    session._session_key, session._core.is_skipped = None, True
-    response = response_with(session._client._run(
-        session._device.answer(request.headers.get, request.META.get("QUERY_STRING", ""))))
+    session._session_key = None
+    session._core.is_skipped = True
+    query = request.META.get("QUERY_STRING", "")
+    response = response_with(session._client._run(device.answer(request.headers.get, query)))
     # Keep Django from logging 403 and 503, which are normal in the binding protocol.
     response._has_been_logged = True
     return response
 
 
-def _process_response(self: Any, request: Any, response: Any) -> Any:
-    """Sets a replaced session cookie even after a server error, where Django would not."""
-    session = getattr(request, "session", None)
-    if not isinstance(session, SessionStore) or not isinstance(response, HttpResponseBase):
-        return _django_process_response(self, request, response)
-    if session._core.is_skipped:
-        return response
-    has_own_cookie = bool(response.cookies) and settings.SESSION_COOKIE_NAME in response.cookies
+def _save(layer: Any, session: SessionStore, request: Any, response: Any) -> Any:
+    """Runs Django's own `process_response`, which saves the session and sets its cookie."""
     try:
         if session._new_password and response.status_code < 500:
             keep_later_hash(session)
-        response = _django_process_response(self, request, response)
+        return _django_process_response(layer, request, response)
     except Exception as error:
-        if isinstance(error, SessionInterrupted) and session._core.state is LOGGED_IN:
-            # The login has ended. If this request has renewed its key, as Django does after a
-            # change of SECRET_KEY, that key must not overwrite the cookie of a newer login.
+        is_interrupted = isinstance(error, SessionInterrupted)
+        if is_interrupted and session._core.state is LOGGED_IN:
+            # Another request has logged out, so Django responds with 400 and sets no cookie. This
+            # request may have renewed its key before, as Django does after a change of SECRET_KEY.
+            # That key must not overwrite the cookie of a newer login.
             raise
         if session._core.new_cookie or isinstance(error, RefreshPending):
-            response = response_for_exception(request, error)
-        elif not (isinstance(error, SessionInterrupted) and session._core.state is SUPERSEDED):
-            raise
-    if response.cookies and not has_own_cookie and session._leaves_cookie():
-        response.cookies.pop(settings.SESSION_COOKIE_NAME, None)
-    if response.status_code >= 500 and settings.SESSION_COOKIE_NAME not in response.cookies:
-        # Ignore store errors, because the response is already an error page.
-        with contextlib.suppress(Error, *CLIENT_ERRORS):
-            session._undo_login()
+            # Build the error page here, so that it can get the cookies.
+            return response_for_exception(request, error)
+        if is_interrupted and session._core.state is SUPERSEDED:
+            return response  # The save has succeeded, and has only raised to withhold the cookie.
+        raise
+
+
+def _send_session_id(session: SessionStore, request: Any, response: Any) -> None:
+    """Sets a new session key even after a server error, where Django would not. After a lost reply,
+    the cookie gets both keys that may be valid."""
     if session._core.has_two_ids:
         session._client._run(session._core.settle_cookie())
     if session.is_bearer:
@@ -141,9 +142,43 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
         patch_vary_headers(response, ["Authorization"])
     if session._core.is_guest or session._core.refused_token:
         _move_to_guest_cookie(request, response)
-    if session._device and (added := session._client._run(session._device.headers())):
-        add_headers(response, added)
+
+
+def _send_device_headers(session: SessionStore, device: DeviceCheck, response: Any) -> None:
+    headers = session._client._run(device.headers())
+    if headers:
+        add_headers(response, headers)
         patch_cache_control(response, private=True)
+
+
+def _has_session_cookie(response: Any) -> bool:
+    return bool(response.cookies) and settings.SESSION_COOKIE_NAME in response.cookies
+
+
+def _finish_session(layer: Any, session: SessionStore, request: Any, response: Any) -> Any:
+    """Saves the session, and corrects the cookies of Django's middleware, which is `layer`."""
+    view_has_set_cookie = _has_session_cookie(response)
+    response = _save(layer, session, request, response)
+    if response.cookies and not view_has_set_cookie and session._leaves_cookie():
+        # The rule "a late response keeps the newer cookie".
+        response.cookies.pop(settings.SESSION_COOKIE_NAME, None)
+    if response.status_code >= 500 and not _has_session_cookie(response):
+        # Ignore store errors, because the response is already an error page.
+        with contextlib.suppress(Error, *CLIENT_ERRORS):
+            session._undo_login()
+    _send_session_id(session, request, response)
+    if session._device:
+        _send_device_headers(session, session._device, response)
+    return response
+
+
+def _process_response(self: Any, request: Any, response: Any) -> Any:
+    session = getattr(request, "session", None)
+    if not isinstance(session, SessionStore) or not isinstance(response, HttpResponseBase):
+        return _django_process_response(self, request, response)
+    if session._core.is_skipped:
+        return response
+    response = _finish_session(self, session, request, response)
     if response.streaming:
         session._core.end_headers()
     # Tests often run this middleware without a view, only to give their request a session.

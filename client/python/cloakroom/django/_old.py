@@ -16,7 +16,7 @@ from django.utils import timezone
 
 from .._calls import Cloakroom
 from .._codec import Data
-from .._markers import MARK
+from .._markers import MARKER_PREFIX
 from .._replies import VALID_UNTIL
 from .._wire import P, T
 
@@ -70,13 +70,16 @@ class OldEngines:
         return model.objects.db_manager(connection.alias)
 
     def _row(self, cookie: str) -> Any:
-        return self._table and self._table.filter(pk=cookie, expire_date__gt=timezone.now()).first()
+        if self._table is None:
+            return None
+        return self._table.filter(pk=cookie, expire_date__gt=timezone.now()).first()
 
     @_also_in_async_views
     def read(self, cookie: str) -> Data | None:
         if not cookie.isalnum():
             return None
-        if row := self._row(cookie):
+        row = self._row(cookie)
+        if row:
             return storable(row.get_decoded()) | {VALID_UNTIL: [row.expire_date.timestamp(), 1.0]}
         found = self._cache.get(cache.KEY_PREFIX + cookie)
         return storable(found) if isinstance(found, dict) else None
@@ -85,26 +88,30 @@ class OldEngines:
     def is_marked(self, cookie: str) -> bool:
         if not cookie.isalnum():
             return False
-        key = MARK + cookie
-        return bool(self._client().send("EXISTS", key) if self._row(cookie) else self._cache.get(key))
+        key = MARKER_PREFIX + cookie
+        if self._row(cookie):
+            return bool(self._client().send("EXISTS", key))
+        return bool(self._cache.get(key))
 
     @_also_in_async_views
     def mark(self, cookie: str, seconds: int) -> None:
         if self._row(cookie):
-            self._client().send("SETEX", MARK + cookie, seconds, 1)
+            self._client().send("SETEX", MARKER_PREFIX + cookie, seconds, 1)
         else:
-            self._cache.set(MARK + cookie, 1, seconds)
+            self._cache.set(MARKER_PREFIX + cookie, 1, seconds)
 
     @_also_in_async_views
     def may_roll_back(self, cookie: str) -> bool:
-        return bool(self._table and connections[self._table.db].in_atomic_block
-                    and self._row(cookie))
+        if self._table is None or not connections[self._table.db].in_atomic_block:
+            return False
+        return bool(self._row(cookie))
 
     @_also_in_async_views
     def delete(self, cookie: str) -> None:
         if not cookie.isalnum():
             return
-        if row := self._row(cookie):
+        row = self._row(cookie)
+        if row:
             if connections[self._table.db].in_atomic_block:
                 # Mark the session as migrated, because a rollback would restore its deleted row.
                 self.mark(cookie, ((row.expire_date - timezone.now()).days + 2) * 86400)

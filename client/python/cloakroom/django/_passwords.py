@@ -33,12 +33,16 @@ def _end_other_devices(user: str) -> None:
         warn("Cannot end a user's other sessions after a password change", error)
 
 
+def _saves_new_password(instance: Any, update_fields: Any) -> bool:
+    if getattr(instance, "_password", None) is None:  # A rehash leaves `_password` unset.
+        return False
+    if not isinstance(instance, auth.get_user_model()):
+        return False
+    return update_fields is None or "password" in update_fields
+
+
 def _user_saved(instance: Any, created: bool, using: str, update_fields: Any, **_: Any) -> None:
-    # A rehash leaves `_password` unset.
-    if getattr(instance, "_password", None) is None:
-        return
-    if not (isinstance(instance, auth.get_user_model())
-            and (update_fields is None or "password" in update_fields) and is_engine()):
+    if not _saves_new_password(instance, update_fields) or not is_engine():
         return
     record_password_check(instance, monotonic())
     if created:
@@ -58,7 +62,8 @@ def _user_saved(instance: Any, created: bool, using: str, update_fields: Any, **
 def keep_later_hash(session: SessionStore) -> None:
     """If a password form is sent twice, both requests share one session, and each saves a hash with
     its own salt. The session must get the hash that the database has, whichever finishes last."""
-    saved, core = session._new_password, session._core
+    saved = session._new_password
+    core = session._core
     if not (saved and core.user and core.changes_key(auth.HASH_SESSION_KEY, session._session)):
         return
     rows = type(saved.user)._base_manager.using(saved.database).filter(pk=saved.user.pk)

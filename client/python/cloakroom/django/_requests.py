@@ -42,32 +42,38 @@ def _contents(request: Any) -> Contents:
     values = [request.path, request.META.get("QUERY_STRING", ""), *request.COOKIES.values()]
     if form := cached.get("_post"):
         values += (str(each) for pair in dict(form).items() for each in pair)
-    is_known = not cached.get("_read_started") or (
-        form and not cached.get("_files") and request.content_type == "multipart/form-data")
+    is_unread = not cached.get("_read_started")
+    is_all_in_form = (form and not cached.get("_files")
+                      and request.content_type == "multipart/form-data")
     headers = [(name, str(value)) for name, value in request.headers.items()]
-    return Contents(headers, values, b"" if is_known else cached.get("_body"))
+    return Contents(headers, values, b"" if is_unread or is_all_in_form else cached.get("_body"))
 
 
 def _begin(request: Any) -> tuple[RequestState, PresentedTokens | None]:
     watch_passwords()
-    context, options = RequestState(), device_settings()
-    context.request = request
+    state = RequestState()
+    state.request = request
+    options = device_settings()
     if not options or not options.binds:
-        return context, None
-    return context, PresentedTokens(option("NAMESPACE"), options.checks(request.COOKIES),
-                                    lambda: _contents(request))
+        return state, None
+    return state, PresentedTokens(option("NAMESPACE"), options.checks(request.COOKIES),
+                                  lambda: _contents(request))
 
 
-def _end(context: RequestState, presented: PresentedTokens | None, response: Any) -> None:
-    context.is_shared, context.request = False, None
-    if presented and response is not None and response.streaming:
+def _end(state: RequestState, presented: PresentedTokens | None, response: Any) -> None:
+    state.is_shared = False
+    state.request = None
+    if not presented:
+        return
+    if response is not None and response.streaming:
         response._resource_closers.append(presented.close)
-    elif presented:
+    else:
         presented.close()
 
 
 def _get_response(self: Any, request: Any) -> Any:
-    (context, presented), response = _begin(request), None
+    state, presented = _begin(request)
+    response = None
     try:
         response = _django_get_response(self, request)
     except RefreshPending as error:
@@ -75,18 +81,19 @@ def _get_response(self: Any, request: Any) -> Any:
         # this far if Django's error page also uses the session.
         response = response_with(unavailable(error))
     finally:
-        _end(context, presented, response)
+        _end(state, presented, response)
     return response
 
 
 async def _get_response_async(self: Any, request: Any) -> Any:
-    (context, presented), response = _begin(request), None
+    state, presented = _begin(request)
+    response = None
     try:
         response = await _django_get_response_async(self, request)
     except RefreshPending as error:
         response = response_with(unavailable(error))
     finally:
-        _end(context, presented, response)
+        _end(state, presented, response)
     return response
 
 

@@ -1,4 +1,4 @@
-"""The object behind `request.session`."""
+"""The object behind `request.session`. `auth.login` reaches `_login`, and the middleware `save`."""
 
 import contextlib
 import copy
@@ -35,16 +35,19 @@ from ._settings import configured, device_settings, option
 from ._visit import RequestState
 
 _ENDED = "The session has ended during the request."
+_REFUSALS = SessionLimit, Blocked, Revoked, CookieNotSendable
 
 
 def _native(data: Data) -> Data:
+    """Undoes `storable`, for the versions of Django that expect a datetime."""
     if isinstance(data.get(EXPIRY), str) and django.VERSION < (4, 1):
         return data | {EXPIRY: datetime.fromisoformat(data[EXPIRY])}
     return data
 
 
 def _usual_lifetime(data: Data) -> Lifetime:
-    if isinstance(expiry := data.get(EXPIRY), str):
+    expiry = data.get(EXPIRY)
+    if isinstance(expiry, str):
         return datetime.fromisoformat(expiry)
     return int(expiry or settings.SESSION_COOKIE_AGE)
 
@@ -95,14 +98,16 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def __init__(self, session_key: str | None = None) -> None:
         if type(self) is SessionStore:
             # Bypass the base constructor, which imports the serializer on each call.
-            self._session_key, self.accessed, self.modified = session_key, False, False
+            self._session_key = session_key
+            self.accessed = False
+            self.modified = False
         else:
             super().__init__(session_key)
         self._cookie = self._session_key
         self._core = self._new_core()
         self._deleted: str | None = None  # The session's former key, once `delete` has been called.
-        # The data to fall back to if a server error follows a login or `create`.
-        self._fallback: Data | None = None
+        # Set by a login or `create`: the data to go back to if a server error follows.
+        self._data_after_undo: Data | None = None
         register_session(self)
 
     @functools.cached_property
@@ -118,28 +123,51 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def session_key(self) -> str | None:
         """The session key, or the key that a pending login will get. A request that drops its
         changes gets a key that is never stored, because applications expect one after a save."""
-        core, data = self._core, getattr(self, "_session_cache", {})
-        if (data and core.names_new_user(data) if core.token
-                else core.is_known_late or (core.refused_token and not core.can_send_cookie)):
+        core = self._core
+        data = getattr(self, "_session_cache", {})
+        has_pending_login = core.token and data and core.names_new_user(data)
+        is_refused_socket = core.refused_token and not core.can_send_cookie
+        drops_changes = not core.token and (core.is_known_late or is_refused_socket)
+        if has_pending_login or drops_changes:
             return core.next_token(core.store.user_of(data))
         return self._session_key
 
     def load(self) -> Data:
-        key, core, user = self._session_key, self._core, self._core.user
+        key = self._session_key
         if key is None:
             return {}
-        before = _native(core.stored()) if user else {}
-        seen, kept = core.seen_version, core.updated_keys
-        data = _native(self._client._run(core.open(key)))
-        if core.token != key:
-            self._session_key = core.token
-        if user not in ("", core.user):
+        if self._core.user:
+            return self._reload(key)
+        return self._open(key)
+
+    def _open(self, key: str) -> Data:
+        data = self._client._run(self._core.open(key))
+        if self._core.token != key:
+            self._session_key = self._core.token
+        return _native(data)
+
+    def _reload(self, key: str) -> Data:
+        """Reads a user's session again, and brings the cached data up to date."""
+        core = self._core
+        user = core.user
+        before = _native(core.stored())
+        seen_version = core.seen_version
+        updated_keys = core.updated_keys
+        data = self._open(key)
+        if core.user != user:
             # The user was logged out, and saving the old cached data would log them in again.
             self._session_cache = data
-        elif user and (cache := self._users_data()):
-            has_conflict = _refresh(cache, before, data)
-            if has_conflict:  # The unsaved change is older than this read, and may undo an update.
-                core.seen_version, core.updated_keys = seen, kept
+            return data
+        cache = self._users_data()
+        if not cache:
+            return data
+        has_conflict = _refresh(cache, before, data)
+        if has_conflict:
+            # This request has changed a key, and then an update of all devices may have changed it
+            # too. The unsaved change is the older one, so the save must not count as having seen
+            # the update.
+            core.seen_version = seen_version
+            core.updated_keys = updated_keys
         return data
 
     def exists(self, session_key: str | None) -> bool:
@@ -150,11 +178,11 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     def create(self) -> None:
         self._core.require_cookie()
-        self._admit()
+        self._run_device_check()
         self._get_session(no_load=True)
         # As in Django, `create` leaves the session of the request's cookie valid.
         if self._session_key and self._session_key == self._cookie:
-            self._fallback = {}
+            self._data_after_undo = {}
         self._session_key = None
         self.save()
 
@@ -169,16 +197,19 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         try:
             self._write(functools.partial(self._core.commit, force=True))
         except NoSession as error:
+            # Another request has logged out meanwhile, and nothing was stored. As with its own
+            # engines, Django's middleware raises SessionInterrupted, which becomes status 400.
             raise UpdateError from error
-        # Raise if a concurrent request has replaced the session key. Otherwise the middleware would
-        # overwrite the browser's new cookie with the replaced key.
+        # The changes are stored, but another request has renewed the session key. Raising keeps the
+        # middleware from overwriting the browser's new cookie. _hooks.py then drops the error.
         if self._core.state is SUPERSEDED:
             raise UpdateError
 
     def delete(self, session_key: str | None = None) -> None:
         if session_key is None and self._core.guest_cookie:
-            self._admit()
-        key, core = self._session_key if session_key is None else session_key, self._core
+            self._run_device_check()
+        core = self._core
+        key = self._session_key if session_key is None else session_key
         if key == core.token:
             self._client._run(core.log_out())
             self._deleted = key
@@ -215,7 +246,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def _reauth(self, may_revive: bool) -> None:
         state = self._core.context
         if isinstance(state, RequestState) and getattr(state.request, "session", None) is self:
-            self._describe(state.request)
+            self._record_meta(state.request)
         self._replace_key(functools.partial(self._core.reauth, may_revive=may_revive))
 
     def _replace_key(self, operation: Callable[[Data], Plan[None]]) -> None:
@@ -228,8 +259,9 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def is_empty(self) -> bool:
         # Whether Django should delete the cookie. The cookie of an ended session is kept, because
         # `why_ended` needs it, and because another request may have set a newer cookie.
-        return bool(super().is_empty() and (
-            self.modified or settings.SESSION_SAVE_EVERY_REQUEST or not self._cookie))
+        if not super().is_empty():
+            return False
+        return bool(self.modified or settings.SESSION_SAVE_EVERY_REQUEST or not self._cookie)
 
     @classmethod
     def clear_expired(cls) -> None:
@@ -239,7 +271,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         """Atomically adds to an integer on the server, so that no concurrent increment is lost."""
         try:
             self._write(self._core.commit)
-            self[key] = value = self._client._run(self._core.increment(key, by))
+            value = self._client._run(self._core.increment(key, by))
+            self[key] = value
         except NoSession as error:
             raise SessionInterrupted(_ENDED) from error
         return value
@@ -258,15 +291,15 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     awhy_ended = _async(Devices.why_ended)
 
     def _new_core(self) -> RequestSession:
-        _, store, switch = configured()
+        _, store, take_over = configured()
         # Prefer a plain function: a bound method would put each session in a reference cycle.
         is_usual = (self.get_expiry_age.__module__ == self.get_session_cookie_age.__module__
                     == SessionBase.__module__)
         return RequestSession(store, _usual_lifetime if is_usual else self._own_lifetime,
-                              switch=switch, reads_prolong=settings.SESSION_SAVE_EVERY_REQUEST,
-                              context=shared() or Context())
+                              reads_prolong=settings.SESSION_SAVE_EVERY_REQUEST,
+                              take_over=take_over, context=shared() or Context())
 
-    def _describe(self, request: Any) -> None:
+    def _record_meta(self, request: Any) -> None:
         meta = option("META")
         self._core.meta = meta(request) if meta else device_meta(request.META)
 
@@ -274,23 +307,28 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         """Whether the browser's cookie must stay as it is, because it may be a newer one."""
         return self._core.token is None and not self._core.has_ended
 
-    def _check_device(self, request: Any) -> None:
+    def _apply_client_options(self, request: Any) -> None:
         """Applies the options that depend on the client: BEARER, and those for devices."""
         if option("BEARER") and not self.is_bearer:
             name = settings.SESSION_COOKIE_NAME
             self._core.detect_bearer(header_finder(request),
-                                   *map(request.COOKIES.get, (name, name + GUEST)))
+                                     *map(request.COOKIES.get, (name, name + GUEST)))
             if self.is_bearer:
-                self._session_key = self._cookie = self._core.bearer or None
+                self._use_cookie(self._core.bearer or None)
         if options := device_settings():
             if options.records_addresses:
-                self._describe(request)
+                self._record_meta(request)
             self._device = DeviceCheck(options, self._core, request.COOKIES, header_finder(request),
                                        request.META.get("SCRIPT_NAME", ""))
             if self._core.is_guest:
-                self._session_key = self._cookie = self._core.guest_cookie
+                self._use_cookie(self._core.guest_cookie)
 
-    def _admit(self) -> None:
+    def _use_cookie(self, value: str | None) -> None:
+        """Takes the session key from somewhere else than Django's cookie."""
+        self._cookie = value
+        self._session_key = value
+
+    def _run_device_check(self) -> None:
         """Runs the device check, for calls that would not otherwise load the session."""
         if self._device and not self._core.token:
             self.load()
@@ -306,40 +344,56 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def _login(self) -> None:
         """Saves a login. As in Django, a user who logs in again keeps the session key."""
         core = self._opened()
-        if user := core.store.user_of(self._session):
-            self._write(core.login_again if user == core.user else
-                        lambda data: core.login(user, data), revert=True)
+        user = core.store.user_of(self._session)
+        if not user:
+            return
+        if user == core.user:
+            self._write(core.log_in_keeping_token, revert=True)
+        else:
+            self._write(functools.partial(core.login, user), revert=True)
 
     def _undo_login(self) -> None:
         """In Django, a request that ends with a server error logs nobody in."""
-        if self._fallback is not None:
-            self._client._run(self._core.undo_login(self._fallback or None))
-            self._session_key, self._session_cache = self._core.token, _native(self._fallback)
+        data = self._data_after_undo
+        if data is not None:
+            self._client._run(self._core.undo_login(keep=data or None))
+            self._session_key = self._core.token
+            self._session_cache = _native(data)
 
-    def _write(self, operation: Callable[[Data], Plan[None]], revert: bool = False) -> None:
-        """Runs a write. With `revert`, any failure discards the unsaved changes, so that they are
-        not stored under the old session key."""
-        core, data = self._opened(), storable(self._session)
-        token, user = core.token, core.user
-        anonymous = core.stored() if not user and core.names_new_user(data) else {}
-        state = core.context
-        if isinstance(state, RequestState) and state.valid_passwords:
-            state.apply_password_check(data.get(auth.SESSION_KEY), core.store.user_of(data))
+    def _write(self, operation: Callable[[Data], Plan[None]], *, revert: bool = False) -> None:
+        """Runs a write. A refused login discards the unsaved changes. With `revert`, any failure
+        does, so that they are not stored under the old session key."""
+        core = self._opened()
+        data = storable(self._session)
+        old_token = core.token
+        old_user = core.user
+        anonymous_data = core.stored() if not old_user and core.names_new_user(data) else {}
+        self._apply_password_check(data)
         try:
             self._client._run(operation(data))
         except Exception as error:
-            if revert or isinstance(error, (SessionLimit, Blocked, Revoked, CookieNotSendable)):
+            if revert or isinstance(error, _REFUSALS):
                 self._session_cache = _native(core.stored())
             raise
         finally:
-            if core.token != token:
-                self._session_key, self.modified = core.token, True
-            if core.user not in ("", user) and self._fallback is None:
-                self._fallback = anonymous
+            # Even a write that fails may have got as far as a new token or a login.
+            if core.token != old_token:
+                self._session_key = core.token
+                self.modified = True
+            has_logged_in = core.user not in ("", old_user)
+            if has_logged_in and self._data_after_undo is None:
+                self._data_after_undo = anonymous_data
+
+    def _apply_password_check(self, data: Data) -> None:
+        state = self._core.context
+        if isinstance(state, RequestState) and state.valid_passwords:
+            state.apply_password_check(data.get(auth.SESSION_KEY), self._core.store.user_of(data))
 
     def _opened(self) -> RequestSession:
+        """Returns the core, after matching it with Django's session key."""
         self._get_session()
         if self._session_key is None and self._core.token is not None:
+            # `create` or the application has removed the key, to save the data as a new session.
             self._core.fork()
         elif self._session_key not in (self._core.token, self._deleted):
             self.load()  # The session may not be loaded yet, as `clear` only sets the cache.
@@ -359,4 +413,5 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def _drop(self) -> None:
         self.clear()
         self._core.drop()
-        self._session_key = self._fallback = None
+        self._session_key = None
+        self._data_after_undo = None

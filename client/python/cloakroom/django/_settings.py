@@ -86,22 +86,32 @@ def _check_namespace(**_: Any) -> list[Any]:
              'sessions with "django".')]
 
 
-@functools.cache
-def configured() -> tuple[Cloakroom, Store, TakeOver | None]:
-    if unknown := getattr(settings, "CLOAKROOM", {}).keys() - _DEFAULTS.keys():
-        raise ImproperlyConfigured(f"CLOAKROOM has no option {min(unknown)}: {list(_DEFAULTS)}")
+def _take_over() -> TakeOver | None:
     try:
-        at, keep = take_over_options(option("TAKE_OVER"), option("SWITCHED_AT"), option("KEEP_OLD"))
+        since, keep = take_over_options(option("TAKE_OVER"), option("SWITCHED_AT"),
+                                        option("KEEP_OLD"))
     except ValueError as error:
         raise ImproperlyConfigured(f"In CLOAKROOM, {error}") from None
-    if not isinstance(at, datetime | None):
-        raise ImproperlyConfigured(f"SWITCHED_AT of CLOAKROOM must be a datetime, not {at!r}")
+    if not isinstance(since, datetime | None):
+        raise ImproperlyConfigured(f"SWITCHED_AT of CLOAKROOM must be a datetime, not {since!r}")
+    return TakeOver(OldEngines(cloakroom), since, keep) if since else None
+
+
+def _codec() -> Codec:
     serializer = import_string(settings.SESSION_SERIALIZER)()
     is_json = type(serializer).loads is JSONSerializer.loads
     # Reuse one encoder. Django's JSONSerializer builds a new one for each value.
     dumps = (json.JSONEncoder(separators=(",", ":")).encode if type(serializer) is JSONSerializer
              else serializer.dumps)
-    codec = Codec(dumps, serializer.loads, plain_json if is_json else None, "latin-1")
+    return Codec(dumps, serializer.loads, plain_json if is_json else None, "latin-1")
+
+
+@functools.cache
+def configured() -> tuple[Cloakroom, Store, TakeOver | None]:
+    if unknown := getattr(settings, "CLOAKROOM", {}).keys() - _DEFAULTS.keys():
+        raise ImproperlyConfigured(f"CLOAKROOM has no option {min(unknown)}: {list(_DEFAULTS)}")
+    take_over = _take_over()
+    codec = _codec()
     # Log the warnings here, since `manage.py check` shows them only if the app is installed.
     if apps.ready and not apps.is_installed("cloakroom.django"):
         for warning in _check_namespace():
@@ -111,8 +121,8 @@ def configured() -> tuple[Cloakroom, Store, TakeOver | None]:
     store = Store(client.namespace, option("USER"), codec, _secret_key, tokens=_KEYS)
     reserved = auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY, EXPIRY
     client._rules = Rules(store, reserved,
-                        reads_prolong=lambda: bool(settings.SESSION_SAVE_EVERY_REQUEST))
-    return client, store, TakeOver(OldEngines(cloakroom), at, keep) if at else None
+                          reads_prolong=lambda: bool(settings.SESSION_SAVE_EVERY_REQUEST))
+    return client, store, take_over
 
 
 @functools.cache

@@ -1,4 +1,4 @@
-"""Tracks when the current request has read the hash of a password that it then accepts.
+"""The request state: when the current request has read the hash of a password that it accepts.
 
 "Log out everywhere" must refuse a login that has checked the old password, but not one that follows
 a reset. So a login's age counts from just before the query that fetched the hash, however much
@@ -26,7 +26,8 @@ class RequestState(Context):
     request: Any = None
     query_began = 0.0  # When the latest query for password hashes was about to run.
     hashes: tuple[tuple[object, float], ...] = ()  # Each fetched hash, with its `query_began`.
-    valid_passwords: Mapping[str, float] = {}  # When each user's password is known to have been valid.
+    # For each user, when the password that this request knows was still valid.
+    valid_passwords: Mapping[str, float] = {}
 
     def __getstate__(self) -> dict[str, Any]:
         """Copies and pickles of a session contain neither the request nor a hash."""
@@ -43,7 +44,8 @@ class RequestState(Context):
 
 
 def _current() -> RequestState | None:
-    return context if isinstance(context := shared(), RequestState) else None
+    context = shared()
+    return context if isinstance(context, RequestState) else None
 
 
 def auth_id(user: Any) -> str:
@@ -53,9 +55,11 @@ def auth_id(user: Any) -> str:
 
 def record_password_check(user: Any, at: float) -> None:
     """Records that the request knows the password that the user had at that time."""
-    if at and (state := _current()):
+    state = _current()
+    if at and state:
         id = auth_id(user)
-        state.valid_passwords = {**state.valid_passwords, id: max(at, state.valid_passwords.get(id, 0.0))}
+        latest = max(at, state.valid_passwords.get(id, 0.0))
+        state.valid_passwords = {**state.valid_passwords, id: latest}
 
 
 def _fetched_at(user: Any) -> float:
@@ -66,23 +70,26 @@ def _fetched_at(user: Any) -> float:
 def _watch_queries(field: Any) -> None:
     """Django calls `select_format` before it runs a query for this column, and `get_db_converters`
     before it returns that query's rows."""
-    select_format, get_db_converters = field.select_format, field.get_db_converters
+    select_format = field.select_format
+    get_db_converters = field.get_db_converters
 
-    def note_query(*args: Any) -> Any:
+    def record_query(*args: Any) -> Any:
         if state := _current():
             state.query_began = monotonic()
         return select_format(*args)
 
-    def with_note(connection: Any) -> list[Callable[..., Any]]:
-        converters, state = list(get_db_converters(connection)), _current()
+    def with_recorder(connection: Any) -> list[Callable[..., Any]]:
+        converters = list(get_db_converters(connection))
+        state = _current()
         if state:
-            converters.append(functools.partial(_note_hash, state, state.query_began))
+            converters.append(functools.partial(_record_hash, state, state.query_began))
         return converters
 
-    field.select_format, field.get_db_converters = note_query, with_note
+    field.select_format = record_query
+    field.get_db_converters = with_recorder
 
 
-def _note_hash(state: RequestState, query_began: float, encoded: object, *_: Any) -> object:
+def _record_hash(state: RequestState, query_began: float, encoded: object, *_: Any) -> object:
     state.hashes = *state.hashes[-_HASHES_MAX:], (encoded, query_began)
     return encoded
 
@@ -92,7 +99,8 @@ def _watch_checks(model: Any) -> None:
     check = model.check_password
 
     def check_password(user: Any, raw_password: Any) -> Any:
-        at, is_correct = _fetched_at(user), check(user, raw_password)
+        at = _fetched_at(user)
+        is_correct = check(user, raw_password)
         if is_correct:
             record_password_check(user, at)
         return is_correct
@@ -103,7 +111,8 @@ def _watch_checks(model: Any) -> None:
     acheck = model.acheck_password
 
     async def acheck_password(user: Any, raw_password: Any) -> Any:
-        at, is_correct = _fetched_at(user), await acheck(user, raw_password)
+        at = _fetched_at(user)
+        is_correct = await acheck(user, raw_password)
         if is_correct:
             record_password_check(user, at)
         return is_correct

@@ -20,20 +20,30 @@ def is_socket(request: Request) -> bool:
     return bool(is_socket_io or environ.get("HTTP_UPGRADE", "").lower() == "websocket")
 
 
+def _body(request: Request) -> bytes | None:
+    """Returns what the application has read of the body, beyond the form, or None if unknown."""
+    if is_socket(request):
+        return None
+    cached = vars(request)
+    data: bytes | None = cached.get("_cached_data")
+    if data:
+        return data
+    is_unread = "stream" not in cached
+    is_all_in_form = cached.get("form") and not cached.get("files")
+    has_body = request.content_length or "Transfer-Encoding" in request.headers
+    return b"" if is_unread or is_all_in_form or not has_body else None
+
+
 def contents(app: Flask) -> Contents:
     """Collects the parts of a request in which the application could have found a session token.
     Uses the body only if Werkzeug has already read it, so that the input stream is not consumed."""
     if not flask.has_request_context() or flask.current_app != app:
         return Contents((), (), b"")
     request = flask.request
-    cached = vars(request)
     values = [request.path, request.query_string.decode("latin-1")]
-    for pairs in filter(None, (request.cookies, cached.get("form"))):
+    for pairs in filter(None, (request.cookies, vars(request).get("form"))):
         values += (each for pair in pairs.items(multi=True) for each in pair)
-    is_known = "stream" not in cached or (cached.get("form") and not cached.get("files")) or not (
-        request.content_length or "Transfer-Encoding" in request.headers)
-    body = cached.get("_cached_data") or (b"" if is_known else None)
-    return Contents(list(request.headers.items()), values, None if is_socket(request) else body)
+    return Contents(list(request.headers.items()), values, _body(request))
 
 
 @functools.cache
@@ -41,10 +51,13 @@ def intercept_requests() -> None:
     """Patches Flask to answer device proofs. A session interface cannot respond by itself, and a
     route would run after the application's checks and redirects. If the interface raised, the error
     page would have no session."""
-    dispatch, preprocess = Flask.full_dispatch_request, Flask.preprocess_request
+    dispatch = Flask.full_dispatch_request
+    preprocess = Flask.preprocess_request
 
     def answer_or_dispatch(app: Flask, *args: Any) -> Any:
-        return flask.request.environ.get(ANSWER) or dispatch(app, *args)
+        if answer := flask.request.environ.get(ANSWER):
+            return answer
+        return dispatch(app, *args)
 
     def fail_or_preprocess(app: Flask, *args: Any) -> Any:
         if error := flask.request.environ.get(PENDING):

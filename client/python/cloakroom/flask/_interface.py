@@ -17,10 +17,10 @@ from .._core import RequestSession
 from .._devices import device_meta
 from .._errors import NoSession, RefreshPending, warn_of_dropped_save
 from .._format import EXPIRES
-from .._socket_access import SocketAccess
 from .._migration import TakeOver, take_over_options
 from .._presented import PresentedTokens
-from .._state import ENDED, SUPERSEDED, UNKNOWN
+from .._socket_access import SocketAccess
+from .._state import SUPERSEDED, UNKNOWN
 from .._store import FindUser, Store
 from .._updates import Rules
 from .._wire import Client
@@ -83,7 +83,8 @@ class CloakroomInterface(SessionInterface):
                  switched_at: datetime | None = None, keep_old: bool = False) -> None:
         self.cloakroom = Cloakroom(client, namespace)
         self._meta = meta or (lambda request: device_meta(request.environ))
-        self._remember_cookie, self._skip = remember_cookie, skip
+        self._remember_cookie = remember_cookie
+        self._skip = skip
         self._accepts_bearer = checked(bearer)
         self._id_headers = ["Cookie", "Authorization"] if bearer else ["Cookie"]
         self._switched_at, self._keep_old = take_over_options(take_over, switched_at, keep_old)
@@ -94,36 +95,17 @@ class CloakroomInterface(SessionInterface):
             intercept_requests()
 
     def open_session(self, app: Flask, request: Request) -> CloakroomSession:
-        name, switch = self.get_cookie_name(app), None
-        if self._switched_at:
-            old = FlaskSessionKeys(self.cloakroom.client, app.config)
-            switch = TakeOver(old, self._switched_at, self._keep_old)
-        core = RequestSession(self._store, functools.partial(lifetime, app), switch=switch,
-                              reads_prolong=app.config["SESSION_REFRESH_EACH_REQUEST"])
-        core.meta = self._meta(request)
+        name = self.get_cookie_name(app)
+        core = self._new_core(app, request)
         if name.startswith("__"):
             self._flags(app)  # Validate the cookie's flags before a login can replace the id.
         if self._accepts_bearer:
-            core.detect_bearer(request.headers.get, *map(request.cookies.get, (name, name + GUEST)))
-        options = self._device_options
-        device = self._check_device(app, request, core, options) if options else None
-        cookie = core.presented_id(request.cookies.get(name))
-        if ANSWER in request.environ or (self._skip and self._skip(request)):
-            cookie, core.is_skipped, core.can_send_cookie = None, True, False
-        elif is_socket(request):
-            core.socket_access = request.environ.setdefault(_SOCKET_ACCESS, SocketAccess(self._store))
-            core.can_send_cookie = False
-        elif request.method == "GET" and request.environ.get("HTTP_ACCEPT") == "text/event-stream":
-            # Treat an EventSource like a socket, because its reconnects are not user activity.
-            core.socket_access = SocketAccess(self._store)
-        core.request_cookie, core.form = cookie, (request.method, request.path)
-        try:
-            session = CloakroomSession(app, request, self.cloakroom, core, cookie)
-        except RefreshPending as error:
-            if not core.can_send_cookie:
-                raise
-            request.environ[PENDING], core.is_skipped = error, True
-            session = CloakroomSession(app, request, self.cloakroom, core, None)
+            core.detect_bearer(request.headers.get,
+                               *map(request.cookies.get, (name, name + GUEST)))
+        device = None
+        if self._device_options:
+            device = self._check_device(app, request, core, self._device_options)
+        session = self._read_session(app, request, core, request.cookies.get(name))
         session._device = device
         if core.socket_access:
             setattr(request, SOCKET_SESSION, session)
@@ -131,8 +113,47 @@ class CloakroomInterface(SessionInterface):
             session._remember_me = RememberMe(session, f"{name}_fresh", self._remember_cookie,
                                               self._switched_at)
             after_this_request(session._remember_me.before_response)
-            session.modified = session.accessed = False
+            # What RememberMe has read and adjusted so far is no use by the application.
+            session.modified = False
+            session.accessed = False
         return session
+
+    def _new_core(self, app: Flask, request: Request) -> RequestSession:
+        take_over = None
+        if self._switched_at:
+            old = FlaskSessionKeys(self.cloakroom.client, app.config)
+            take_over = TakeOver(old, self._switched_at, self._keep_old)
+        core = RequestSession(self._store, functools.partial(lifetime, app), take_over=take_over,
+                              reads_prolong=app.config["SESSION_REFRESH_EACH_REQUEST"])
+        core.meta = self._meta(request)
+        return core
+
+    def _read_session(self, app: Flask, request: Request, core: RequestSession,
+                      cookie: str | None) -> CloakroomSession:
+        cookie = core.presented_id(cookie)
+        is_device_proof = ANSWER in request.environ
+        if is_device_proof or (self._skip and self._skip(request)):
+            cookie = None
+            core.is_skipped = True
+            core.can_send_cookie = False
+        elif is_socket(request):
+            access = SocketAccess(self._store)
+            core.socket_access = request.environ.setdefault(_SOCKET_ACCESS, access)
+            core.can_send_cookie = False
+        elif request.method == "GET" and request.environ.get("HTTP_ACCEPT") == "text/event-stream":
+            # Treat an EventSource like a socket, because its reconnects are not user activity.
+            core.socket_access = SocketAccess(self._store)
+        core.request_cookie = cookie
+        core.form = request.method, request.path
+        try:
+            return CloakroomSession(app, request, self.cloakroom, core, cookie)
+        except RefreshPending as error:
+            if not core.can_send_cookie:
+                raise
+            # Flask's error page needs a session, so open an empty one, and raise before the view.
+            request.environ[PENDING] = error
+            core.is_skipped = True
+            return CloakroomSession(app, request, self.cloakroom, core, cookie=None)
 
     def regenerate(self, session: CloakroomSession) -> None:
         """Flask-Session's name for `session.renew()`."""
@@ -149,25 +170,39 @@ class CloakroomInterface(SessionInterface):
             return
         if session.accessed or session.modified:
             _vary(response, self._id_headers)
-        core, session._response = session._core, response
+        session._response = response
         try:
-            if (session._is_worth_storing() and core.state is not UNKNOWN
-                    and PENDING not in session._request.environ):
-                session._commit(
-                    session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"],
-                    session._is_unassigned)
+            self._save(app, session)
+        finally:  # Even after an error, the id may have changed, or be unknown after a lost reply.
+            self._send_id(app, session, response)
+        session._core.end_headers()
+
+    def _save(self, app: Flask, session: CloakroomSession) -> None:
+        core = session._core
+        # After a lost reply, the request has failed, and does not know which id to save under.
+        has_failed = core.state is UNKNOWN or PENDING in session._request.environ
+        try:
+            if session._is_worth_storing() and not has_failed:
+                force = session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"]
+                session._commit(force=force, is_unassigned=session._is_unassigned)
             if core.has_two_ids:
                 self.cloakroom._run(core.settle_cookie())
-        except NoSession:  # A concurrent logout or login has ended the session.
-            if core.socket_access and self.cloakroom._run(core.socket_access.may_live_on()):
-                raise
+        except NoSession:
+            # Another request has logged out, or logged in under a new id. The changes are dropped,
+            # and the response goes out as the view has made it, without a new session cookie.
+            if core.socket_access:
+                # If the session lives on under an id that this socket lacks, data has been lost.
+                may_live_on = self.cloakroom._run(core.socket_access.may_live_on())
+                if may_live_on:
+                    raise
             warn_of_dropped_save()
-        finally:  # Set the cookie even after an error, because the session id may have changed.
-            if token := core.new_bearer:
+
+    def _send_id(self, app: Flask, session: CloakroomSession, response: Response) -> None:
+        if session.is_bearer:
+            if token := session._core.new_bearer:
                 _replace_headers(response, with_token(response.headers.items(), token))
-            elif core.state is not SUPERSEDED and not session.is_bearer:
-                self._send_cookies(app, session, response)
-        core.end_headers()
+        elif session._core.state is not SUPERSEDED:
+            self._send_cookies(app, session, response)
 
     def _check_device(self, app: Flask, request: Request,
                       core: RequestSession, options: DeviceOptions) -> DeviceCheck:
@@ -184,21 +219,34 @@ class CloakroomInterface(SessionInterface):
         return device
 
     def _send_cookies(self, app: Flask, session: CloakroomSession, response: Response) -> None:
-        core, remember_me = session._core, remember_me_of(session)
-        proof = remember_me and remember_me.new_proof()
-        if remember_me and proof:
-            response.set_cookie(remember_me.proof_name, proof, **self._flags(app))
-        added = self.cloakroom._run(session._device.headers()) if session._device else []
-        prolonged = core.token if session._expires != session._sent_expires else None
-        if value := core.new_cookie or prolonged:
-            response.set_cookie(self.get_cookie_name(app) + GUEST * core.is_guest, value,
+        remember_me = remember_me_of(session)
+        fresh_cookie = remember_me.new_fresh_cookie() if remember_me else None
+        if remember_me and fresh_cookie:
+            response.set_cookie(remember_me.fresh_cookie_name, fresh_cookie, **self._flags(app))
+        device_headers = []
+        if session._device:
+            device_headers = self.cloakroom._run(session._device.headers())
+        has_changed_cookie = self._set_session_cookie(app, session, response)
+        if has_changed_cookie or fresh_cookie or device_headers:
+            _vary(response, self._id_headers)
+            _replace_headers(response, made_private([*response.headers.items(), *device_headers]))
+
+    def _set_session_cookie(self, app: Flask, session: CloakroomSession,
+                            response: Response) -> bool:
+        """Sets, extends or deletes the session cookie if need be, and returns whether it has."""
+        core = session._core
+        value = core.new_cookie
+        if not value and session._expires != session._sent_expires:
+            value = core.token
+        if value:
+            name = self.get_cookie_name(app)
+            response.set_cookie(name + GUEST if core.is_guest else name, value,
                                 expires=session._expires, **self._flags(app))
-        elif core.has_ended and core.state is ENDED and session._cookie:
+            return True
+        if core.should_delete_cookie and session._cookie:
             response.delete_cookie(self.get_cookie_name(app), **self._flags(app))
-        elif not proof and not added:
-            return
-        _vary(response, self._id_headers)
-        _replace_headers(response, made_private([*response.headers.items(), *added]))
+            return True
+        return False
 
     def _flags(self, app: Flask) -> dict[str, Any]:
         flags: dict[str, Any] = {

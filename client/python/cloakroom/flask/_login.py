@@ -23,7 +23,7 @@ from ._session import REMEMBER, CloakroomSession, seconds
 SOCKET_SESSION = "_cloakroom_session"
 
 
-def _needs_proof(data: Mapping[str, Any]) -> bool:
+def _needs_fresh_cookie(data: Mapping[str, Any]) -> bool:
     """Whether the session survives a browser restart only because of "remember me"."""
     return REMEMBER in data and not data.get("_permanent")
 
@@ -33,60 +33,78 @@ class RememberMe:
     Flask-Login ignore and delete its cookie, while None leaves the cookie alone.
 
     A remembered login counts as fresh only until the browser closes. This is detected with the
-    cookie `proof_name`, which the browser discards on closing.
+    *fresh cookie*, which the browser discards on closing.
+
+    Unless the option `remember_cookie` is set, Flask-Login's remember cookie is an *old cookie*:
+    one from before the application used this store. With `take_over`, it may still log in.
     """
 
-    def __init__(self, session: CloakroomSession, proof_name: str, own_cookie: bool,
-                 switched_at: datetime | None) -> None:
-        self._session, self._config = session, session._app.config
-        if session.is_bearer:  # Cookies do not count, so none is set, and an old one is deleted.
-            own_cookie, switched_at = False, None
-        self._own_cookie = own_cookie  # Whether Flask-Login may use its cookie.
-        self._switched_at = switched_at
-        cookies = session._request.cookies
-        self.proof_name, self._shown_proof = proof_name, cookies.get(proof_name, "")
-        cookie_name = self._config.get("REMEMBER_COOKIE_NAME", "remember_token")
-        # Hide the remember cookie, or Flask-Login would log in, which writes to the session.
-        if session._core.is_skipped:
-            pairs = [pair for pair in cookies.items(multi=True) if pair[0] != cookie_name]
-            cookies = session._request.cookies = type(cookies)(pairs)
-        self._old_cookie = None if own_cookie else cookies.get(cookie_name)
-        if REMEMBER in session and not own_cookie and cookie_name not in cookies:
-            # Flask-Security checks that the remember cookie exists. An empty one logs nobody in.
-            pairs = [*cookies.items(multi=True), (cookie_name, "")]
-            session._request.cookies = type(cookies)(pairs)
-        self._reopened = bool(
-            _needs_proof(session) and session.get("_fresh") and not session.is_bearer
-            and not self._shows_valid_proof())
-        # The migration time, set while an older "remember me" cookie may still be used to log in.
-        self._claim_at: datetime | None = None
+    def __init__(self, session: CloakroomSession, fresh_cookie_name: str,
+                 uses_remember_cookie: bool, switched_at: datetime | None) -> None:
+        self._session = session
+        self._config = session._app.config
+        # A bearer request's cookies do not count, so none is set, and an old one is deleted.
+        is_bearer = session.is_bearer
+        self._uses_remember_cookie = uses_remember_cookie and not is_bearer
+        self._switched_at = None if is_bearer else switched_at
+        self.fresh_cookie_name = fresh_cookie_name
+        self._fresh_cookie = session._request.cookies.get(fresh_cookie_name, "")
+        self._old_cookie = self._prepare_request_cookies()
+        self._browser_has_restarted = not is_bearer and self._has_lost_fresh_cookie()
+        # The time of the migration, set while the old cookie may still be used to log in.
+        self._old_login_at: datetime | None = None
         if self._old_cookie and "_user_id" in session:
             self._remember()
-            self._note_device()
+            self._record_device()
         elif self._old_cookie:
-            self._claim_at = switched_at
-        self.restrict()
+            self._old_login_at = self._switched_at
+        self.adjust_flags()
 
-    def restrict(self) -> None:
+    def _prepare_request_cookies(self) -> str | None:
+        """Decides which remember cookie the libraries see. Returns the old cookie, if any."""
+        request = self._session._request
+        name = self._config.get("REMEMBER_COOKIE_NAME", "remember_token")
+        if self._session._core.is_skipped:
+            # Hide the remember cookie, or Flask-Login would log in, which writes to the session.
+            pairs = [pair for pair in request.cookies.items(multi=True) if pair[0] != name]
+            request.cookies = type(request.cookies)(pairs)
+        if self._uses_remember_cookie:
+            return None
+        old_cookie = request.cookies.get(name)
+        if old_cookie is None and REMEMBER in self._session:
+            # Flask-Security checks that the remember cookie exists. An empty one logs nobody in.
+            pairs = [*request.cookies.items(multi=True), (name, "")]
+            request.cookies = type(request.cookies)(pairs)
+        return old_cookie
+
+    def _has_lost_fresh_cookie(self) -> bool:
+        if not _needs_fresh_cookie(self._session) or not self._session.get("_fresh"):
+            return False
+        return not self._has_valid_fresh_cookie()
+
+    def adjust_flags(self) -> None:
         """Adjusts Flask-Login's `_fresh` and `_remember` flags in newly loaded data."""
         session = self._session
-        if "_user_id" in session and (self._reopened or "_fresh" not in session):
+        if "_user_id" in session and (self._browser_has_restarted or "_fresh" not in session):
             session["_fresh"] = False
         if self._old_cookie:
             session["_remember"] = "clear"
         if session._core.state is ENDED:
-            self._claim_at, self._reopened = None, False
+            self._old_login_at = None
+            self._browser_has_restarted = False
 
     def storable(self, data: Data) -> Data:
         """Restores the stored `_fresh` flag, which is cleared in memory after a browser restart, so
         that read-only pages do not cause a write."""
-        return data | {"_fresh": True} if self._reopened and _needs_proof(data) else data
+        if self._browser_has_restarted and _needs_fresh_cookie(data):
+            return data | {"_fresh": True}
+        return data
 
-    def new_proof(self) -> str | None:
-        if not _needs_proof(self._session) or not self._session.get("_fresh"):
+    def new_fresh_cookie(self) -> str | None:
+        if not _needs_fresh_cookie(self._session) or not self._session.get("_fresh"):
             return None
-        proof = self._proof(self._config["SECRET_KEY"])
-        return None if proof == self._shown_proof else proof
+        value = self._fresh_value(self._config["SECRET_KEY"])
+        return None if value == self._fresh_cookie else value
 
     def before_response(self, response: Any) -> Any:
         """Runs before Flask-Login sets or deletes its "remember me" cookie."""
@@ -94,58 +112,76 @@ class RememberMe:
         self._apply_remember_flag()
         if REMEMBER in session and "_user_id" not in session:
             del session[REMEMBER]
-        if not self._own_cookie and (self._old_cookie or self._refreshes()
-                                     or "_remember" in session):
-            session["_remember"] = "clear" if self._old_cookie and not self._claim_at else None
+        if self._uses_remember_cookie:
+            return response
+        if self._old_cookie and not self._old_login_at:
+            session["_remember"] = "clear"  # The old cookie has served its purpose, or is refused.
+        elif self._old_cookie or self._refreshes() or "_remember" in session:
+            session["_remember"] = None
         return response
 
     def logged_in(self) -> None:
-        session, reopened = self._session, self._reopened
+        session = self._session
+        had_restarted = self._browser_has_restarted
         if session._core.names_new_user(session) and session.get("_remember") != "set":
             session.pop(REMEMBER, None)
         self._apply_remember_flag()
-        self._reopened = False
+        self._browser_has_restarted = False
         try:
             session._login()
         except Exception:
-            self._reopened = reopened
-            self.restrict()
+            self._browser_has_restarted = had_restarted
+            self.adjust_flags()
             raise
-        self._claim_at = None
-        self._note_device()
+        self._old_login_at = None
+        self._record_device()
 
     def logged_out(self) -> None:
-        self._claim_at, self._reopened = None, False
+        self._old_login_at = None
+        self._browser_has_restarted = False
         self._session.pop(REMEMBER, None)
         self._session._logout()
 
-    def claim(self) -> None:
+    def log_in_with_old_cookie(self) -> None:
         """Logs in with a "remember me" cookie issued before the migration. That cookie is the same
         on all of a user's devices, so it is rejected once any device that had it is logged out."""
-        session = self._session
-        if not self._claim_at or "_user_id" in session or not self._may_resume():
+        if not self._old_login_at or "_user_id" in self._session:
             return
-        if (user := self._old_user()) and not self._has_ended_device(user):
-            identify = getattr(session._app, "login_manager")._session_identifier_generator
-            session.update(_user_id=user, _fresh=False, _id=identify())
-            self._remember()
-            session._core.mark_login_automatic()
-            auth_at, session.auth_at = session.auth_at, round(self._claim_at.timestamp() * 1000)
-            try:
-                with contextlib.suppress(Blocked, Revoked, SessionLimit):
-                    session._login()
-                    self._note_device()
-            finally:
-                session.auth_at = auth_at
-        self._claim_at = None
+        may_log_in = self._may_log_in_automatically()
+        if not may_log_in:
+            return
+        user = self._old_user()
+        if user:
+            is_revoked = self._has_ended_device(user)
+            if not is_revoked:
+                self._store_old_login(user, self._old_login_at)
+        self._old_login_at = None
 
-    def resume(self, load_user: Callable[[], object]) -> object:
+    def _store_old_login(self, user: str, at: datetime) -> None:
+        """Dates the login at the migration, so that any revocation since then refuses it."""
+        session = self._session
+        identify = getattr(session._app, "login_manager")._session_identifier_generator
+        session.update(_user_id=user, _fresh=False, _id=identify())
+        self._remember()
+        session._core.mark_login_automatic()
+        applications_auth_at = session.auth_at
+        session.auth_at = round(at.timestamp() * 1000)
+        try:
+            with contextlib.suppress(Blocked, Revoked, SessionLimit):
+                session._login()
+                self._record_device()
+        finally:
+            session.auth_at = applications_auth_at
+
+    def log_in_with_remember_cookie(self, load_user: Callable[[], object]) -> object:
         """Runs a login by Flask-Login's own cookie, and stores it before the view gets the user.
         Returns None if the login is refused, or if it cannot be stored, as on a WebSocket."""
         session = self._session
-        if not self._may_resume():
+        may_log_in = self._may_log_in_automatically()
+        if not may_log_in:
             return None
-        before, user = dict(session), load_user()
+        before = dict(session)
+        user = load_user()
         session._core.mark_login_automatic()
         try:
             session._store_login()
@@ -156,11 +192,14 @@ class RememberMe:
             return None
         return user
 
-    def _may_resume(self) -> bool:
+    def _may_log_in_automatically(self) -> bool:
         """An automatic login must not overwrite the cookie of a login that has just happened."""
-        session, core = self._session, self._session._opened()
-        return (core.can_send_cookie and not session.wrong_device
-                and not session._client._run(core.cookie_was_replaced()))
+        session = self._session
+        core = session._opened()
+        if not core.can_send_cookie or session.wrong_device:
+            return False
+        is_late = session._client._run(core.cookie_was_replaced())
+        return not is_late
 
     def _old_user(self) -> str | None:
         cookie = self._old_cookie
@@ -170,31 +209,40 @@ class RememberMe:
     def _devices_key(self) -> str:
         """Returns the key of the set of devices that had the pre-migration remember cookie."""
         name = f"{self._session._client.namespace} {self._old_cookie}"
-        return _markers.MARK + hashlib.sha256(name.encode()).hexdigest()
+        return _markers.MARKER_PREFIX + hashlib.sha256(name.encode()).hexdigest()
 
-    def _note_device(self) -> None:
+    def _record_device(self) -> None:
+        """Records that this device has had the old cookie, if that is the same user's."""
         session = self._session
-        if (user := self._old_user()) and user == str(session.get("_user_id")):
-            for own in (each for each in session.devices() if each.current):
-                session._client.send("SADD", self._devices_key(), own.handle)
+        user = self._old_user()
+        if not user or user != str(session.get("_user_id")):
+            return
+        for device in session.devices():
+            if device.current:
+                session._client.send("SADD", self._devices_key(), device.handle)
                 session._client.send("EXPIRE", self._devices_key(), self._duration())
-                self._noted_devices(own.handle)
+                self._recorded_devices(device.handle)
 
-    def _noted_devices(self, *new: str) -> set[str]:
+    def _recorded_devices(self, *new: str) -> set[str]:
         """Returns the handles of the devices that had the pre-migration "remember me" cookie, and
         records them in its migration marker."""
-        client, key = self._session._client, self._devices_key()
-        handles = {*new, *(want_bytes(each).decode() for each in client.send("SMEMBERS", key))}
+        client = self._session._client
+        key = self._devices_key()
+        members = client.send("SMEMBERS", key)
+        handles = {*new, *(want_bytes(each).decode() for each in members)}
         marked = client._run(_markers.read(client.namespace, key))
         if missing := handles - marked:
             client._run(_markers.add(client.namespace, key, self._duration(), missing))
         return handles | marked
 
     def _has_ended_device(self, user_id: str) -> bool:
-        client, store = self._session._client, self._session._core.store
-        noted = self._noted_devices()
-        user = store.user_of({**self._session, "_user_id": user_id}) or user_id
-        return bool(noted and noted - {each.handle for each in client.devices(user)})
+        session = self._session
+        recorded = self._recorded_devices()
+        user = session._core.store.user_of({**session, "_user_id": user_id}) or user_id
+        if not recorded:
+            return False
+        live = {each.handle for each in session._client.devices(user)}
+        return not recorded <= live
 
     def _refreshes(self) -> bool:
         return bool(self._config.get("REMEMBER_COOKIE_REFRESH_EACH_REQUEST"))
@@ -202,8 +250,9 @@ class RememberMe:
     def _apply_remember_flag(self) -> None:
         """Makes the session long-lived whenever Flask-Login would set its "remember me" cookie."""
         session = self._session
-        if not self._own_cookie and "_user_id" in session and (
-                session.get("_remember") == "set" or self._refreshes()):
+        if self._uses_remember_cookie or "_user_id" not in session:
+            return
+        if session.get("_remember") == "set" or self._refreshes():
             self._remember()
             session["_remember"] = "clear" if self._old_cookie else None
 
@@ -213,13 +262,13 @@ class RememberMe:
     def _duration(self) -> int:
         return seconds(self._config.get("REMEMBER_COOKIE_DURATION", timedelta(days=365)))
 
-    def _shows_valid_proof(self) -> bool:
-        """A proof from a previous key counts too. The response then replaces it."""
+    def _has_valid_fresh_cookie(self) -> bool:
+        """A value from a previous key counts too. The response then replaces it."""
         keys = self._config["SECRET_KEY"], *(self._config.get("SECRET_KEY_FALLBACKS") or ())
-        shown = want_bytes(self._shown_proof)
-        return any(hmac.compare_digest(shown, self._proof(key).encode()) for key in keys)
+        shown = want_bytes(self._fresh_cookie)
+        return any(hmac.compare_digest(shown, self._fresh_value(key).encode()) for key in keys)
 
-    def _proof(self, key: str | bytes | None) -> str:
+    def _fresh_value(self, key: str | bytes | None) -> str:
         return hmac.new(want_bytes(key or ""),
                         f"fresh login {self._session._core.token}".encode(), "sha256").hexdigest()
 
@@ -247,7 +296,7 @@ def _load_remembered_user(manager: Any, cookie: str) -> object:
     load_user = functools.partial(_flask_login_load, manager, cookie)
     session = getattr(flask.request, SOCKET_SESSION, flask.session)
     if remember_me := remember_me_of(session):
-        return remember_me.resume(load_user)
+        return remember_me.log_in_with_remember_cookie(load_user)
     return load_user()
 
 
@@ -258,6 +307,6 @@ with contextlib.suppress(ImportError, RuntimeError, AttributeError):
     _connect(flask_login.user_login_confirmed, RememberMe.logged_in)
     _connect(flask_login.user_logged_out, RememberMe.logged_out)
     flask_login.user_logged_out.connect(_log_out_socket)
-    _connect(flask_login.user_accessed, RememberMe.claim)
+    _connect(flask_login.user_accessed, RememberMe.log_in_with_old_cookie)
     _flask_login_load = flask_login.LoginManager._load_user_from_remember_cookie
     flask_login.LoginManager._load_user_from_remember_cookie = _load_remembered_user

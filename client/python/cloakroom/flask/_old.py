@@ -9,7 +9,7 @@ from itsdangerous import BadSignature, Signer
 
 from .._calls import Cloakroom
 from .._codec import Data
-from .._markers import MARK
+from .._markers import MARKER_PREFIX
 from .._redis_py import ERROR_REPLIES
 from .._wire import Client, Arg
 
@@ -18,7 +18,8 @@ class FlaskSessionKeys:
     """Accesses Flask-Session's Redis keys, according to its settings."""
 
     def __init__(self, client: Client, config: Mapping[str, Any]) -> None:
-        self._client, self._config = client, config
+        self._client = client
+        self._config = config
 
     def _send(self, command: str, cookie: str, *args: Arg, mark: bool = False) -> Any:
         config = self._config
@@ -28,7 +29,7 @@ class FlaskSessionKeys:
                 cookie = signer.unsign(cookie).decode()
             except BadSignature:
                 return None
-        prefix = MARK if mark else config.get("SESSION_KEY_PREFIX", "session:")
+        prefix = MARKER_PREFIX if mark else config.get("SESSION_KEY_PREFIX", "session:")
         server = Cloakroom(config.get("SESSION_REDIS") or self._client, "")
         return server.send(command, prefix + cookie, *args)
 

@@ -1,5 +1,6 @@
-"""The object behind `flask.session`."""
+"""The object behind `flask.session`. `login_user` reaches `_login`, and each save `_commit`."""
 
+import functools
 from collections.abc import Callable, Mapping
 from datetime import timedelta
 from typing import Any, Protocol
@@ -33,7 +34,7 @@ def lifetime(app: Flask, data: Mapping[str, Any]) -> int:
 class LoginState(Protocol):
     """The part of the RememberMe interface that the session uses."""
 
-    def restrict(self) -> None: ...
+    def adjust_flags(self) -> None: ...
 
     def storable(self, data: Data) -> Data: ...
 
@@ -49,11 +50,16 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def __init__(self, app: Flask, request: Request, client: Cloakroom, core: RequestSession,
                  cookie: str | None) -> None:
-        self._app, self._request, self._client, self._core = app, request, client, core
+        self._app = app
+        self._request = request
+        self._client = client
+        self._core = core
         self._cookie = cookie
-        data = client._run(core.open(cookie)) if cookie else {}
-        self._expires: int | None = data.pop(EXPIRES, None)
-        self._sent_expires = self._expires
+        data: Data = {}
+        if cookie:
+            data = client._run(core.open(cookie))
+        self._expires: int | None = data.pop(EXPIRES, None)  # The cookie's expiry, as stored.
+        self._sent_expires = self._expires  # The expiry of the cookie that the browser has.
         self._logging_in = False
         self._loaded = data  # The loaded data, minus the keys that have been assigned since.
         super().__init__(data)
@@ -71,14 +77,19 @@ class CloakroomSession(Devices, SecureCookieSession):
                 self._core.mark_login_automatic()
 
     def pop(self, key: str, *default: Any) -> Any:
-        """Removes a key. Removing the user's key logs out, even if the session looks empty because
-        of a socket's outdated token or a failed device check. The exception is `_user_id` after a
-        failed device check, because Flask-Login also removes that key from suspicious sessions."""
-        core = self._core
-        if key == core.store.user and (core.socket_access and core.socket_access.token and not core.token
-                                       or core.refused_token and key != "_user_id"):
-            self._client._run(core.log_out())
+        """Removes a key. Removing the user's key logs out, even if the session looks empty."""
+        if key == self._core.store.user and self._hides_login(key):
+            self._client._run(self._core.log_out())
         return super().pop(key, *default)
+
+    def _hides_login(self, user_key: str) -> bool:
+        """Whether the session looks empty because of a socket's outdated token or a failed device
+        check. The latter does not count for `_user_id`, because Flask-Login also removes that key
+        from suspicious sessions."""
+        core = self._core
+        if core.socket_access and core.socket_access.token and not core.token:
+            return True
+        return bool(core.refused_token) and user_key != "_user_id"
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Copies and pickles of a session contain only its data."""
@@ -98,26 +109,24 @@ class CloakroomSession(Devices, SecureCookieSession):
         if self._core.token is None:
             self._core.detach(ENDED if self._core.state is ENDED else NEW)
         if self._is_worth_storing():
-            self._write(self._core.renew, new_cookie=True, revert_on=(Exception,))
+            self._replace_id(self._core.renew)
 
     def reauth(self) -> None:
         """Logs the same user in again, as after a second factor. The old id ends at once. Raises
         like a login, and NoSession if there is no session or its login has ended."""
-        self._write(self._core.reauth, new_cookie=True, revert_on=(Exception,))
+        self._replace_id(self._core.reauth)
 
     def clear(self) -> None:
         """Ends the session. If no cookie can be set, empties it instead and keeps its id."""
         core = self._opened()
         if core.can_send_cookie or core.token is None or core.refused_token:
-            self._client._run(core.log_out())
-            self._drop()
-        else:
-            self._replace({})
-            try:
-                self.save()
-            except NoSession:  # The save was rejected, but the session may exist under a newer id.
-                self._client._run(core.log_out())
-                self._drop()
+            self._end()
+            return
+        self._replace({})
+        try:
+            self.save()
+        except NoSession:  # The save was rejected, but the session may exist under a newer id.
+            self._end()
 
     def save(self) -> None:
         """Saves at once, so that the view can catch SessionLimit, Blocked, Revoked or NoSession."""
@@ -127,13 +136,14 @@ class CloakroomSession(Devices, SecureCookieSession):
     def increment(self, key: str, by: int = 1) -> int:
         """Atomically adds to an integer on the server, so that no concurrent increment is lost."""
         self._commit()
-        self[key] = value = self._client._run(self._core.increment(key, by))
+        value = self._client._run(self._core.increment(key, by))
+        self[key] = value
         return value
 
     def _is_unassigned(self, key: str) -> bool:
         return key in self._loaded and dict.get(self, key) is self._loaded[key]
 
-    def _commit(self, force: bool = False,
+    def _commit(self, *, force: bool = False,
                 is_unassigned: Callable[[str], bool] | None = None) -> None:
         self._write(lambda data: self._core.commit(data, force=force, is_unassigned=is_unassigned),
                     new_cookie=self._core.names_new_user(self),
@@ -141,13 +151,24 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def _login(self) -> None:
         """Saves a login. Replaces the id even if the option `user` finds no user."""
-        core, self._logging_in = self._core, False
-        if not (user := core.store.user_of(self)):
+        core = self._core
+        self._logging_in = False
+        user = core.store.user_of(self)
+        if user:
+            self._replace_id(functools.partial(core.login, user))
+        else:
             core.ignore_request_cookie()
-            return self.renew()
-        self._write(lambda data: core.login(user, data), new_cookie=True, revert_on=(Exception,))
+            self.renew()
+
+    def _replace_id(self, operation: Callable[[Data], Plan[None]]) -> None:
+        self._write(operation, new_cookie=True, revert_on=(Exception,))
+
+    def _end(self) -> None:
+        self._client._run(self._core.log_out())
+        self._drop()
 
     def _logout(self) -> None:
+        """Saves a logout by Flask-Login, which has removed its keys and leaves the others."""
         try:
             if not self._core.store.user_of(self):
                 self._write(self._core.log_out)
@@ -170,43 +191,56 @@ class CloakroomSession(Devices, SecureCookieSession):
                 data.pop(flag, None)
         return self._remember_me.storable(data) if self._remember_me else data
 
-    def _write(self, operation: Callable[[Data], Plan[None]], new_cookie: bool = False,
+    def _write(self, operation: Callable[[Data], Plan[None]], *, new_cookie: bool = False,
                revert_on: tuple[type[Exception], ...] = ()) -> None:
         """Runs a write, and discards the unsaved changes on any error in `revert_on`. Flask saves
         even after an error, which would store data meant for a new session id under the old id."""
-        # Extend the cookie only after a write has confirmed that its token has not been replaced.
-        app, core, expires = self._app, self._opened(), self._expires
-        if core.can_send_cookie:
-            end = app.session_interface.get_expiration_time(app, self)
-            if end is None:
-                expires = None
-            else:
-                due = end.timestamp() + _clock.advanced_s
-                if new_cookie or not expires or self._needs_extension(due - expires):
-                    expires = int(due)
+        core = self._opened()
+        expires = self._next_expiry(new_cookie) if core.can_send_cookie else self._expires
         core.auth_at = self.auth_at
+        data = self._data()
+        if expires:
+            data[EXPIRES] = expires
         try:
-            self._client._run(operation(self._data() | ({EXPIRES: expires} if expires else {})))
+            self._client._run(operation(data))
         except revert_on:
-            data = self._core.stored()
-            self._expires = data.pop(EXPIRES, None)
-            self._replace(data)
-            if has_app_context():
-                g.pop("_login_user", None)
+            self._discard_changes()
             raise
+        # Extend the cookie only now that a write has confirmed that its token is still valid.
         self._expires = expires
 
+    def _next_expiry(self, new_cookie: bool) -> int | None:
+        """Returns when the cookie expires after this write, or None if it ends with the browser."""
+        end = self._app.session_interface.get_expiration_time(self._app, self)
+        if end is None:
+            return None
+        due = end.timestamp() + _clock.advanced_s
+        if new_cookie or not self._expires or self._needs_extension(due - self._expires):
+            return int(due)
+        return self._expires
+
+    def _discard_changes(self) -> None:
+        data = self._core.stored()
+        self._expires = data.pop(EXPIRES, None)
+        self._replace(data)
+        if has_app_context():
+            g.pop("_login_user", None)  # Flask-Login has cached the user of the failed login.
+
     def _needs_extension(self, gain_s: float) -> bool:
-        app, response = self._app, self._response
-        return (not self._core.socket_access and app.session_interface.should_set_cookie(app, self)
-                and abs(gain_s) > 1 + min(lifetime(app, self), BROWSER_AGE_MAX_S) / 100
-                and not (response and is_shared(response.headers.items())))
+        """Whether a hundredth of the cookie's lifetime has passed, and it may be sent again."""
+        app = self._app
+        if self._core.socket_access or not app.session_interface.should_set_cookie(app, self):
+            return False
+        if abs(gain_s) <= 1 + min(lifetime(app, self), BROWSER_AGE_MAX_S) / 100:
+            return False
+        # The rule "shared caches get no cookie".
+        return not (self._response and is_shared(self._response.headers.items()))
 
     def _replace(self, data: Data) -> None:
         super().clear()
         self.update(data)
         if self._remember_me:
-            self._remember_me.restrict()
+            self._remember_me.adjust_flags()
 
     def _opened(self) -> RequestSession:
         self.accessed = True

@@ -36,7 +36,7 @@ def login(client: Any, user: Any, data: Mapping[str, Any] | None = None) -> None
                         f"an ASGITransport, not a {type(client).__name__}")
 
 
-def _naming(store: Store, user: object, data: Mapping[str, Any]) -> Mapping[str, Any]:
+def _with_user(store: Store, user: object, data: Mapping[str, Any]) -> Mapping[str, Any]:
     """Returns session data in which the store's option `user` finds the given user."""
     if isinstance(store.user, str):
         data = {store.user: user, **data}
@@ -56,7 +56,7 @@ def _flask(client: Any, user: object, data: Mapping[str, Any]) -> None:
             data = {"_user_id": str(user), "_fresh": True,
                     "_id": app.login_manager._session_identifier_generator(), **data}
     with client.session_transaction(environ_base=client.environ_base) as session:
-        session.update(_naming(app.session_interface._store, user, data))
+        session.update(_with_user(app.session_interface._store, user, data))
 
 
 def _middlewares(app: Any) -> Iterator[SessionMiddleware]:
@@ -71,10 +71,11 @@ def _middlewares(app: Any) -> Iterator[SessionMiddleware]:
 
 
 def _asgi(client: Any, app: Any, user: str | int, data: Mapping[str, Any]) -> None:
-    if not (middleware := next(_middlewares(app), None)):
+    middleware = next(_middlewares(app), None)
+    if not middleware:
         raise TypeError("The application has no cloakroom.asgi.SessionMiddleware")
     store = middleware._sessions._store
-    data = _naming(store.user_finder, user, data) if store.user_finder else data
+    data = _with_user(store.user_finder, user, data) if store.user_finder else data
     if not client.base_url.host:
         raise ValueError("The client needs a base_url, for which the cookie is set")
     session = Session(middleware._sessions)  # A blocking session needs no event loop.
@@ -83,11 +84,13 @@ def _asgi(client: Any, app: Any, user: str | int, data: Mapping[str, Any]) -> No
              "query_string": b"", "client": ("127.0.0.1", 0),
              "headers": [(name.lower(), value) for name, value in client.headers.raw]}
     session._run(session._open(client.cookies.get(middleware._cookie._name),
-                               middleware._meta(scope), True))
+                               middleware._meta(scope), can_set_cookie=True))
     session.login(user)
     session.data.update(data)
-    cookie, headers, url = session.commit(), email.message.Message(), str(client.base_url)
+    cookie = session.commit()
     assert cookie
+    url = str(client.base_url)
+    headers = email.message.Message()
     headers.add_header(*middleware._cookie.line(scope, cookie))
     client.cookies.jar.extract_cookies(urllib.response.addinfourl(io.BytesIO(), headers, url),
                                        urllib.request.Request(url))

@@ -28,7 +28,8 @@ def find_program() -> str:
 
 def start() -> tuple["subprocess.Popen[str]", str]:
     """Returns a server that ends with this process, and its URL."""
-    program, output = find_program(), ""
+    program = find_program()
+    output = ""
     try:
         # Start a new process session, so that the server survives a Ctrl-C in the debugger.
         process = subprocess.Popen(

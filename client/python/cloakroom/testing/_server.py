@@ -107,23 +107,29 @@ class Server:
             # server.
             candidates = urls[self._worker:self._worker + 1] or urls
             for url in candidates:
-                with contextlib.suppress(*[] if url == candidates[-1] else [_claims.InUse]):
+                try:
                     self._claim = cleanup.enter_context(_claims.claim(url))
                     break
+                except _claims.InUse:
+                    if url == candidates[-1]:
+                        raise
             # A server in a container may still hold data from the previous run.
             self._claim.execute_command("TEST.RESET")
-            self._url, self._cleanup = url, cleanup.pop_all()
+            self._cleanup = cleanup.pop_all()
+            self._url = url
         return self._url
 
     def _disconnect(self) -> None:
-        self._url, self._clients = "", {}
+        self._url = ""
+        self._clients = {}
         self._cleanup.close()
 
     def _hand_over(self, workers: int) -> None:
         """Releases the main process's server before the test workers start, and checks that there
         is a server for each worker."""
         self._disconnect()
-        if not (urls := _claims.configured_urls(workers)):
+        urls = _claims.configured_urls(workers)
+        if not urls:
             _process.find_program()
         with contextlib.ExitStack() as claims:
             for url in urls[:workers]:
@@ -134,12 +140,14 @@ class Server:
         because application code may use the client too."""
         options = getattr(getattr(model, "connection_pool", None), "connection_kwargs", {})
         is_asyncio = model is not None and _wire.is_asyncio(model)
-        kind = is_asyncio, bool(options.get("decode_responses"))
+        decodes = bool(options.get("decode_responses"))
+        kind = is_asyncio, decodes
         with self._lock:
             if kind not in self._clients:
-                client = self._clients[kind] = (
-                    redis.asyncio.Redis if is_asyncio else _Client).from_url(
-                        self.url, decode_responses=kind[1], socket_timeout=_claims.TIMEOUT_S)
+                client_class = redis.asyncio.Redis if is_asyncio else _Client
+                client = client_class.from_url(self.url, decode_responses=decodes,
+                                               socket_timeout=_claims.TIMEOUT_S)
+                self._clients[kind] = client
                 if not is_asyncio:
                     client.on_reply = self._on_reply
                     self._cleanup.callback(client.connection_pool.disconnect)

@@ -32,7 +32,8 @@ def _text(arg: Any) -> str:
 def _issued(command: Command, reply: Any, send: Send) -> list[str]:
     tokens = []
     if command[0] == "SESSION.PUT":  # PUT's reply has no token or handle.
-        tokens, reply = [_text(command[2])], send("SESSION.GET", command[2], "NODATA", "NOTOUCH")
+        tokens = [_text(command[2])]
+        reply = send("SESSION.GET", command[2], "NODATA", "NOTOUCH")
     if command[0] not in _ISSUES or not reply:
         return []
     pairs = reply.items() if isinstance(reply, dict) else zip(reply[::2], reply[1::2])
@@ -65,8 +66,10 @@ class Setups:
     def recording(self, at_end: Callable[[Callable[[], object]], object]) -> Iterator[None]:
         """Records the commands that a shared test fixture sends, to replay them after each reset.
         `at_end` registers a cleanup that runs after the fixture's last test."""
-        outer, key = self._recording, object()
-        self._recording = steps = list[_Step]()
+        outer = self._recording
+        key = object()
+        steps: list[_Step] = []
+        self._recording = steps
         at_end(lambda: self._steps.pop(key, None))
         try:
             yield
