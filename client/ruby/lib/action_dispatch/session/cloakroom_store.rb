@@ -25,11 +25,11 @@ module ActionDispatch
         def [](name) = name == :id ? id(nil) : super
 
         def []=(name, value)
-          @exchange.resume(value) if name == :id
+          @request_state.switch_to_id(value) if name == :id
           super
         end
 
-        def id(_request) = @exchange.id
+        def id(_request) = @request_state.id
 
         def inspect = to_hash.except(:id).inspect
       end
@@ -45,10 +45,12 @@ module ActionDispatch
       end
 
       def delete_session(request, id, options)
-        exchange = exchange(request)
-        # At the commit, Rack also deletes a session to renew it.
-        logs_out = exchange&.own?(id) && (!exchange.committing? || options[:drop])
-        super.tap { remember_me(request)&.log_out if logs_out }
+        state = request_state(request)
+        # During the commit, Rack also deletes a session to renew it.
+        is_logout = state&.own_id?(id) && (!state.committing? || options[:drop])
+        new_id = super
+        remember_me(request)&.log_out if is_logout
+        new_id
       end
 
       def commit_session(request, response)
@@ -58,14 +60,22 @@ module ActionDispatch
 
       private
 
-      def remember_me(request) = (request.get_header(Cloakroom::Session::RememberMe::KEY) if @devise)
+      # The request's RememberMe, or nil without Devise.
+      def remember_me(request)
+        request.get_header(Cloakroom::Session::RememberMe::KEY) if @devise
+      end
+
+      def finish_devise(request)
+        warn_of_customizations(request) unless @customizations_checked
+        remember_me(request).complete_logout
+      end
 
       # Devise knows its models only once the routes are loaded, so the first request checks them.
-      def finish_devise(request)
-        @customizations ||= Cloakroom::Session::DeviseHooks.customizations.each do |text|
-          exchange(request).browser.warn("#{text}, so its remember cookies may log an ended device in again")
+      def warn_of_customizations(request)
+        Cloakroom::Session::DeviseHooks.customizations.each do |text|
+          request_state(request).browser.warn("#{text}, so its remember cookies may log an ended device in again")
         end
-        remember_me(request).complete_logout
+        @customizations_checked = true
       end
 
       def session_class = SessionHash
@@ -76,11 +86,14 @@ module ActionDispatch
         super
         return unless @devise
 
-        request.set_header(Cloakroom::Session::RememberMe::KEY, Cloakroom::Session::RememberMe.new(exchange(request)))
+        remember_me = Cloakroom::Session::RememberMe.new(request_state(request))
+        request.set_header(Cloakroom::Session::RememberMe::KEY, remember_me)
       end
 
-      def write(request, data)
-        @devise ? remember_me(request).ties.commit { super } : super
+      def write_at_commit(request, data)
+        return super unless @devise
+
+        remember_me(request).ties.commit { super }
       end
     end
   end

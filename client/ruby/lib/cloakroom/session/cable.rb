@@ -6,28 +6,31 @@ module Cloakroom
     module Cable
       # Restarts the session's idle timeout, and returns whether the server confirmed it. An open socket alone does not
       # keep a session alive.
-      def touch_session = !@cloakroom_watch.nil? && cloakroom_exchange.watcher.touch(@cloakroom_watch)
+      def touch_session
+        return false unless @cloakroom_watch
+
+        cloakroom_state.watcher.touch(@cloakroom_watch)
+      end
 
       private
 
-      def cloakroom_exchange = env[Exchange::KEY]
+      def cloakroom_state = env[RequestState::KEY]
 
       # Starts watching the session when the socket opens, using the same read that gives the application its user.
       def handle_open
-        start_watch do |watcher, on_end|
-          record = cloakroom_exchange.core.record
-          next watcher.watch(record, &on_end) unless record.superseded? || cloakroom_exchange.browser.awaits_cookie?
+        start_watch { |watcher, on_end| watch_handshake_session(watcher, on_end) }
+        return unwatch_session unless websocket.alive?
 
-          on_end.call("reauth").then { nil }
-        end
-        websocket.alive? ? super : unwatch_session
+        super
       end
 
-      # Watches the session linked to a "remember me" cookie, if Devise accepted such a cookie during +connect+.
+      # Watches the device of a remember cookie, if Devise accepted such a cookie during +connect+.
       def send_welcome_message
         device = env[RememberMe::KEY]&.device if defined?(Session::RememberMe) && !@cloakroom_watch
         start_watch { |watcher, on_end| watcher.watch_device(*device, &on_end) } if device
-        websocket.alive? ? super : unwatch_session
+        return unwatch_session unless websocket.alive?
+
+        super
       end
 
       def handle_close
@@ -35,17 +38,30 @@ module Cloakroom
         super
       end
 
+      # The block starts a watch and returns it. If that fails, the socket closes, because nothing else would end it.
       def start_watch
-        raise "Action Cable must run behind the session middleware" unless cloakroom_exchange
+        raise "Action Cable must run behind the session middleware" unless cloakroom_state
 
         on_end = ->(reason) { close(reason: reason, reconnect: reason != "ended") }
-        @cloakroom_watch = yield(cloakroom_exchange.watcher, on_end)
+        @cloakroom_watch = yield(cloakroom_state.watcher, on_end)
       rescue StandardError => e
         logger.error("cloakroom: cannot watch the session: #{e.message}")
         close(reason: "unavailable", reconnect: true)
       end
 
-      def unwatch_session = @cloakroom_watch && cloakroom_exchange.watcher.stop(@cloakroom_watch)
+      # If the handshake has left the browser just before a new cookie arrived, the socket reconnects with that cookie.
+      def watch_handshake_session(watcher, on_end)
+        record = cloakroom_state.core.record
+        has_old_id = record.superseded? || cloakroom_state.browser.awaits_cookie?
+        return watcher.watch(record, &on_end) unless has_old_id
+
+        on_end.call("reauth")
+        nil
+      end
+
+      def unwatch_session
+        cloakroom_state.watcher.stop(@cloakroom_watch) if @cloakroom_watch
+      end
     end
   end
 end

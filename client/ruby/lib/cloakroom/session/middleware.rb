@@ -7,24 +7,24 @@ require_relative "adapter/browser"
 require_relative "adapter/changes"
 require_relative "adapter/contents"
 require_relative "adapter/credentials"
+require_relative "adapter/device_call_listener"
 require_relative "adapter/edits"
-require_relative "adapter/exchange"
 require_relative "adapter/hooks"
 require_relative "adapter/logins"
 require_relative "adapter/other_session"
-require_relative "adapter/own_calls"
+require_relative "adapter/request_api"
+require_relative "adapter/request_state"
 require_relative "adapter/response"
-require_relative "adapter/visit"
 
 module Cloakroom
   module Session
     # Implements Rack's PersistedSecure hooks for both the Rack and the Rails store. Each defines +session_class+ and
-    # +new_options+.
+    # +new_options+. The hooks pass their work on to the request's RequestState.
     #
     # Applications also call the public methods themselves: with any id, and with requests that have not passed through
-    # the middleware, and so have no session state.
+    # the middleware, and so have no RequestState.
     module Middleware
-      ENV_KEYS = [Rack::RACK_SESSION, Rack::RACK_SESSION_OPTIONS, Exchange::KEY, Visit::KEY].freeze
+      ENV_KEYS = [Rack::RACK_SESSION, Rack::RACK_SESSION_OPTIONS, RequestState::KEY, RequestApi::KEY].freeze
       private_constant :ENV_KEYS
 
       def initialize(app, options = {})
@@ -34,52 +34,66 @@ module Cloakroom
         @setup = [self.class, options.dup]
       end
 
-      # Handles a request. With mounted applications or Rack::Cascade, the same request may arrive here several times.
+      # Handles a request. With mounted applications or Rack::Cascade, the same request may arrive here several times,
+      # and then has the RequestState of an earlier middleware.
       def context(env, app = @app)
         browser = Browser.new(make_request(env), self, @meta)
-        earlier = env[Exchange::KEY]
-        return app.call(env) if earlier&.serves?(browser)
+        earlier = env[RequestState::KEY]
+        return app.call(env) if earlier&.shared_with?(browser)
 
-        outer = env.slice(*ENV_KEYS) if earlier&.surrounds?(browser)
-        exchange = env[Exchange::KEY] = Exchange.new(@config, browser, earlier&.core_for(@config, browser))
-        env[Visit::KEY] = Visit.new(exchange)
-        Client.reporting_to(OwnCalls.new(exchange)) { super }
+        outer_env = env.slice(*ENV_KEYS) if earlier&.surrounds?(browser)
+        state = begin_request(env, browser, earlier)
+        Client.reporting_to(DeviceCallListener.new(state)) { super }
       ensure
-        exchange&.close
-        env.update(outer) if outer
+        state&.close
+        env.update(outer_env) if outer_env
       end
 
       def load_session(request)
-        exchange = exchange(request)
-        exchange ? exchange.load { super } : super
+        state = request_state(request)
+        return super unless state
+
+        state.load { super }
       end
 
       def commit_session(request, response)
-        exchange = exchange(request)
-        exchange ? exchange.commit(response) { super } : super
+        state = request_state(request)
+        return super unless state
+
+        state.commit(response) { super }
       end
 
       def find_session(request, id)
-        exchange = exchange(request)
-        return [id, exchange.core.data] if exchange&.own?(id)
+        state = request_state(request)
+        return [id, state.core.data] if state&.own_id?(id)
 
         data = OtherSession.of(@config, request, id).data
         data ? [id, data] : [generate_sid, {}]
       end
 
+      # Saves a session. Rack calls this during the commit, and takes a false result for a failure.
       def write_session(request, id, data, _options = nil)
-        exchange = exchange(request)
-        return OtherSession.of(@config, request, id).write(data) && id unless exchange&.own?(id)
+        state = request_state(request)
+        return write_other_session(request, id, data) unless state&.own_id?(id)
 
         data = Contents.storable(data)
-        exchange.committing? ? write(request, data) : exchange.contents.restore(data).then { exchange.save }
-        exchange.stored_id || generate_sid
+        if state.committing?
+          write_at_commit(request, data)
+        else
+          state.contents.restore(data)
+          state.save
+        end
+        state.stored_id || generate_sid
       end
 
       # Deletes a session. Rack continues with the commit as long as this returns any id.
       def delete_session(request, id, options)
-        exchange = exchange(request)
-        (exchange&.own?(id) ? exchange : OtherSession.new(@config, id)).delete
+        state = request_state(request)
+        if state&.own_id?(id)
+          state.delete
+        else
+          OtherSession.new(@config, id).delete
+        end
         generate_sid unless options[:drop]
       end
 
@@ -91,43 +105,69 @@ module Cloakroom
 
       def secret = @config.secret
 
-      def exchange(request) = request&.get_header(Exchange::KEY)
+      def request_state(request) = request&.get_header(RequestState::KEY)
 
-      def prepare_session(request)
-        outer = request.get_header(Rack::RACK_SESSION)
-        exchange = exchange(request)
-        earlier = outer.exchange if outer.is_a?(SessionHooks)
-        data = outer&.to_hash if !earlier || outer.loaded? || earlier.surrounds?(exchange.browser)
-        session = begin_session(request, exchange)
-        return unless data
-
-        session.clear if earlier&.browser&.same?(exchange.browser)
-        session.update(data)
+      def begin_request(env, browser, earlier)
+        state = RequestState.new(@config, browser, earlier&.core_for(@config, browser))
+        env[RequestState::KEY] = state
+        env[RequestApi::KEY] = RequestApi.new(state)
+        state
       end
 
-      def begin_session(request, exchange)
-        session = request.set_header(Rack::RACK_SESSION, session_class.new(self, request))
-        session.exchange = request.set_header(Rack::RACK_SESSION_OPTIONS, new_options).exchange = exchange
+      # Creates the session object. As in Rack's own stores, it begins with the data of an outer middleware's session.
+      def prepare_session(request)
+        state = request_state(request)
+        outer = request.get_header(Rack::RACK_SESSION)
+        outer_state = outer.request_state if outer.is_a?(SessionHooks)
+        inherited = inherited_data(outer, outer_state, state) if outer
+        session = new_session(request, state)
+        return unless inherited
+
+        # If both middlewares have the same session, the outer one's data replace the stored ones, with its deletions.
+        session.clear if outer_state&.browser&.same_session?(state.browser)
+        session.update(inherited)
+      end
+
+      # Returns nil for an unloaded session object of this store that is finished, or that stands for the same session.
+      def inherited_data(outer, outer_state, state)
+        outer.to_hash if outer_state.nil? || outer.loaded? || outer_state.surrounds?(state.browser)
+      end
+
+      def new_session(request, state)
+        session = session_class.new(self, request)
+        request.set_header(Rack::RACK_SESSION, session)
+        options = new_options
+        request.set_header(Rack::RACK_SESSION_OPTIONS, options)
+        options.request_state = state
+        session.request_state = state
         session
       end
 
       # An unknown session cookie is treated as if there were no cookie.
       def current_session_id(request)
-        exchange = exchange(request)
-        exchange ? exchange.stored_id : super
+        state = request_state(request)
+        return super unless state
+
+        state.stored_id
       end
 
       def force_options?(options) = super || options[:reauth]
 
-      def write(request, data) = exchange(request).write(data)
+      def write_at_commit(request, data) = request_state(request).write(data)
 
+      def write_other_session(request, id, data)
+        is_stored = OtherSession.of(@config, request, id).write(data)
+        is_stored ? id : false
+      end
+
+      # Rack calls this after each write. The cookie is set only if the commit has asked for it.
       def set_cookie(request, response, cookie)
-        exchange = exchange(request)
-        return unless exchange&.cookie?
+        state = request_state(request)
+        return unless state&.sets_cookie?
 
-        exchange.response.personal!
-        seconds = exchange.core.lifetime.seconds
-        expires = exchange.contents.options[:expires] || (seconds && Lifetime.cookie_end(seconds))
+        state.response.mark_private
+        seconds = state.core.lifetime.seconds
+        expires = state.contents.options[:expires] || (seconds && Lifetime.cookie_end(seconds))
         super(request, response, cookie.merge(expires: expires, max_age: cookie[:max_age] && seconds))
       end
     end

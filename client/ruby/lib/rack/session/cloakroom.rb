@@ -13,7 +13,7 @@ module Rack
         include ::Cloakroom::Session::SessionHooks
 
         def id=(id)
-          @exchange.resume(id)
+          @request_state.switch_to_id(id)
         end
       end
 

@@ -10,7 +10,9 @@ module Cloakroom
 
       # How many seconds a new cookie may take to reach the browser.
       COOKIE_IN_TRANSIT = 30
-      private_constant :COOKIE_IN_TRANSIT
+      # Workers of all versions must derive the same ids, so this text cannot change.
+      DERIVED_ID_SALT = "cloakroom twins"
+      private_constant :COOKIE_IN_TRANSIT, :DERIVED_ID_SALT
 
       attr_reader :request
 
@@ -25,33 +27,37 @@ module Cloakroom
 
       def cookie = request.cookies[@store.key]
 
-      # What a form that is sent twice has in common.
+      # What duplicate logins have in common, beside the cookie id and the user.
       def form = [request.request_method, request.path]
 
       # The key from which a login's id is derived: the option +secret+, or else one made from that of Rails.
       def secret
-        @store.send(:secret) || request.get_header("action_dispatch.key_generator")&.generate_key("cloakroom twins")
+        @store.send(:secret) || request.get_header("action_dispatch.key_generator")&.generate_key(DERIVED_ID_SALT)
       end
 
       def socket? = request.get_header("HTTP_UPGRADE").to_s.casecmp?("websocket")
 
-      # Records how many seconds ago the cookie's id was replaced.
-      def record_replaced_id(seconds) = @awaits_cookie = seconds < COOKIE_IN_TRANSIT
+      # Records that the cookie id of a socket's handshake was replaced.
+      def record_replaced_id(seconds_ago)
+        @awaits_cookie = seconds_ago < COOKIE_IN_TRANSIT
+      end
 
       # Whether a socket handshake was sent before the browser received its new cookie.
       def awaits_cookie? = @awaits_cookie == true
 
       # Whether two middlewares use the same cookie for the same namespace.
-      def same?(other) = name == other.name
+      def same_session?(other) = session_key == other.session_key
 
       # Whether two middlewares handle the same request with the same options.
-      def identical?(other) = request.env.equal?(other.request.env) && setup == other.setup
+      def same_request_and_options?(other) = request.env.equal?(other.request.env) && setup == other.setup
 
-      def takes_cookie?
+      # Whether Rack's options and the request's security let the response set the cookie.
+      def accepts_cookie?
         options = request.session_options
         !options[:skip] && !options[:drop] && @store.send(:security_matches?, request, options)
       end
 
+      # The browser's details for the device list.
       def meta = @meta.call(request).compact.transform_values { |value| value.to_s.byteslice(0, 512) }
 
       # The client's address from the metadata. If the option +meta+ loads the session, the nested call returns nil.
@@ -64,12 +70,16 @@ module Cloakroom
 
       def warn(text)
         logger = request.get_header("action_dispatch.logger") || request.get_header("rack.logger")
-        logger ? logger.warn("cloakroom: #{text}") : request.get_header("rack.errors").puts("cloakroom: #{text}")
+        if logger
+          logger.warn("cloakroom: #{text}")
+        else
+          request.get_header("rack.errors").puts("cloakroom: #{text}")
+        end
       end
 
       protected
 
-      def name = [@store.send(:namespace), @store.key, cookie]
+      def session_key = [@store.send(:namespace), @store.key, cookie]
 
       def setup = @store.send(:setup)
     end

@@ -4,7 +4,11 @@ module Cloakroom
   module Session
     # Gives the store read and write access to the request's Rack session object.
     class Contents
-      def self.storable(hash) = (hash.keys.all?(String) ? hash.to_h : hash.transform_keys(&:to_s)).compact
+      # Returns a copy of +hash+ with string keys and without nil values.
+      def self.storable(hash)
+        with_string_keys = hash.keys.all?(String) ? hash.to_h : hash.transform_keys(&:to_s)
+        with_string_keys.compact
+      end
 
       def initialize(request, users)
         @request = request
@@ -20,6 +24,7 @@ module Cloakroom
       # Whether the store itself, rather than the application, is changing the session object.
       def restoring? = @restoring
 
+      # Replaces the data of the session object. That does not count as a change by the application.
       def restore(wanted)
         @restoring = true
         forget_users if @users.names(data) != @users.names(wanted)
@@ -34,9 +39,14 @@ module Cloakroom
         session.send(:load!)
       end
 
-      def forget_renewal
-        set = options
-        set[:renew] = set[:reauth] = false if (set[:renew] || set[:reauth]) && !set.frozen?
+      # Clears the options that ask for a new id.
+      def cancel_renewal
+        current = options
+        return unless current[:renew] || current[:reauth]
+        return if current.frozen?
+
+        current[:reauth] = false
+        current[:renew] = false
       end
 
       # Makes Warden read its users from the session again. It caches a user before the session accepts the login, and

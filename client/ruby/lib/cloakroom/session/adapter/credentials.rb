@@ -2,8 +2,9 @@
 
 module Cloakroom
   module Session
-    # What a request has checked to authenticate its users, and since when. "Log out everywhere" refuses a login whose
-    # check began before it.
+    # What a request has checked to authenticate its users, and since when. By the rule "a revocation refuses earlier
+    # logins", "log out everywhere" refuses a login whose check began before it, since that may have used the old
+    # password.
     class Credentials
       NONE = [].freeze
       private_constant :NONE
@@ -13,33 +14,43 @@ module Cloakroom
 
       def initialize
         @began = AuthAge.now
-        @passwords = @revoked = NONE
+        @passwords = NONE
+        @own_revocations = NONE
       end
 
       # Restarts the request's age for all users.
       def begin_login
         @began = AuthAge.now
-        @restarts = nil
-        @revoked = NONE
-        @announced = true
+        @password_times = nil
+        @own_revocations = NONE
+        @login_announced = true
       end
 
-      # Whether the application has said that a login follows.
-      def announced? = @announced
+      # Whether the application has called #begin_login.
+      def login_announced? = @login_announced
 
-      # Notes a correct password. +began+ is a time at which it was certainly the current one.
-      def password(users, began = nil)
+      # Records a correct password. +began+ is an AuthAge.now at which it was certainly the current one.
+      def record_password(users, began = nil)
         @passwords |= users
-        @restarts = @restarts.to_h.merge(users.to_h { |user| [user, began] }) if began
+        return unless began
+
+        @password_times ||= {}
+        users.each { |user| @password_times[user] = began }
       end
 
-      # Notes the request's own "log out everywhere", which must not refuse its login.
-      def revoked(user) = @revoked |= [user]
+      # Records the request's own "log out everywhere", which must not refuse its login.
+      def record_own_revocation(user)
+        @own_revocations |= [user]
+      end
 
-      def revoked?(user) = @revoked.include?(user)
+      def own_revocation?(user) = @own_revocations.include?(user)
 
-      # The time for Login#began, or nil if no revocation applies. +cookie_time+ is the issue of a "remember me" cookie.
-      def began(user, cookie_time = nil) = (cookie_time || @restarts&.[](user) || @began unless revoked?(user))
+      # The time for Login#began, or nil if no revocation applies. +cookie_time+ is when a remember cookie was issued.
+      def began(user, cookie_time = nil)
+        return if own_revocation?(user)
+
+        cookie_time || @password_times&.[](user) || @began
+      end
     end
   end
 end

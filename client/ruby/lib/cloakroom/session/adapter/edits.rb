@@ -7,7 +7,7 @@ module Cloakroom
       NONE = [].freeze
       private_constant :NONE
 
-      # The keys that the request has assigned, even if their values did not change.
+      # All keys that the request has given a value, even if it is the same as before.
       attr_reader :written
 
       # +before+ is the baseline for detecting changes. The session object has its own copy.
@@ -15,32 +15,38 @@ module Cloakroom
         @config = config
         @users = config.users
         @before = before
-        @names = @users.names(before)
-        @assigned = @written = NONE
+        @users_before = @users.names(before)
+        @assigned = NONE
+        @written = NONE
       end
 
-      def write(keys) = @written |= keys
+      def record_written(keys)
+        @written |= keys
+      end
 
-      def assign(key)
+      def record_assigned(key)
         @assigned |= [key] if @users.key?(key)
       end
 
-      # Makes the user in +key+ count as one that the session has had from the start.
-      def restore(key, value)
+      # Treats the user in +key+ as one that the session has had from the start, so that assigning it is no login.
+      def add_to_baseline(key, value)
         @before = @before.merge(key => value)
-        @names |= @users.names(key => value)
+        @users_before |= @users.names(key => value)
         @assigned -= [key]
       end
 
-      def new_user?(names) = (names - @names).any?
+      def new_user?(names) = (names - @users_before).any?
 
-      # The user keys that were assigned, and are still there.
+      # The user keys that were assigned, and are still in +data+.
       def assigned(data) = @assigned.empty? ? NONE : @assigned & data.keys
 
       def changed?(key, data) = dump(data[key]) != dump(@before[key])
 
-      # The users carried over from the loaded session. With +anew+, a user who was assigned again is not among them.
-      def carried(data, anew:) = @users.names(anew ? data.except(*@assigned) : data) & @names
+      # The users in +data+ whom the loaded session has had. With +except_assigned+, not those who were assigned again.
+      def carried_users(data, except_assigned:)
+        data = data.except(*@assigned) if except_assigned
+        @users.names(data) & @users_before
+      end
 
       private
 

@@ -4,33 +4,38 @@ module Cloakroom
   module Session
     # A mixin for Rack and Rails session objects that notifies the store whenever the application changes them.
     module SessionHooks
-      attr_accessor :exchange
+      attr_accessor :request_state
 
       # Hooks only the methods that exist, which differ between Rack, Rails and their versions.
       def self.included(type)
         (%i[[]= store] & type.instance_methods).each do |name|
           type.define_method(name) do |key, value|
-            @exchange.changes.change(assigned: key.to_s) { super(key, value) }
+            @request_state.changes.change(assigned: key.to_s) { super(key, value) }
           end
         end
         (%i[clear update merge! replace] & type.instance_methods).each do |name|
           type.define_method(name) do |*hashes|
-            @exchange.changes.change(written: hashes.grep(Hash).flat_map(&:keys).map(&:to_s)) { super(*hashes) }
+            keys = hashes.grep(Hash).flat_map(&:keys).map(&:to_s)
+            @request_state.changes.change(written: keys) { super(*hashes) }
           end
         end
       end
 
-      def delete(key) = @exchange.changes.change(deleted: key.to_s) { super }
+      def delete(key) = @request_state.changes.change(deleted: key.to_s) { super }
 
-      def id = @exchange.id
+      def id = @request_state.id
     end
 
     # Notifies the store when a session option changes. Copies made by Hash#merge are not tracked.
     module OptionHooks
-      attr_writer :exchange
+      attr_writer :request_state
 
       def []=(name, value)
-        @exchange ? @exchange.changes.option(name, value) { super } : super
+        if @request_state
+          @request_state.changes.option(name, value) { super }
+        else
+          super
+        end
       end
     end
 

@@ -6,85 +6,110 @@ module Cloakroom
     #
     # Warden's +set_user+ assigns its key and sets +renew+, and Devise's +bypass_sign_in+ only assigns it. Both
     # are seen here, whereas Warden's callbacks miss the second and can be switched off.
+    #
+    # With Warden, a session can have a user in each scope. The server knows only one of them, the session's owner.
     class Logins
-      # A user whom a "remember me" cookie has added to the session. +issued+ is the Time from which revocations count,
-      # if that is not the request's start. +replaces+ is whether the cookie's earlier session belongs to this user.
-      Remembered = Struct.new(:user, :issued, :replaces)
+      # A user whom a remember cookie has added to the session.
+      #   issued           the Time from which revocations count, or nil for the request's start
+      #   replaces_device  whether the cookie's earlier session belongs to this user, so that no session limit applies
+      AutomaticLogin = Struct.new(:user, :issued, :replaces_device, keyword_init: true)
 
       attr_reader :credentials
 
-      def initialize(config, exchange)
-        @exchange = exchange
-        @contents = exchange.contents
+      def initialize(config, state)
+        @state = state
+        @contents = state.contents
         @config = config
         @users = config.users
         @credentials = Credentials.new
-        stored({})
+        record_stored({})
       end
 
-      # Records +data+ as the baseline for detecting changes.
-      def stored(data)
+      # Makes +data+ the baseline for detecting changes.
+      def record_stored(data)
         @baseline = data
-        @edits = @remembered = nil
+        @edits = nil
+        @automatic_logins = nil
       end
 
-      # Like #stored, but finds the users at once, because the application may change the values in place.
-      def loaded(data)
-        stored(data)
+      # Like #record_stored, but finds the users at once, because the application may change the values in place.
+      def record_loaded(data)
+        record_stored(data)
         edits
       end
 
-      def edits = @edits ||= Edits.new(@config, @baseline)
+      def edits
+        @edits ||= Edits.new(@config, @baseline)
+      end
 
-      # Notes that a "remember me" cookie has added a user. That needs a new id, but is no password check.
-      def remembered(login) = @remembered = [*@remembered, login]
+      # Records that a remember cookie has added a user. That needs a new id, but is no password check.
+      def record_automatic_login(login)
+        @automatic_logins = [*@automatic_logins, login]
+      end
 
-      def deleted(key)
+      # If the deleted +key+ named a stored user, logs that user out at once. Warden's data for the scope go too.
+      def key_deleted(key)
         return unless @users.key?(key) && core.user && core.record.fields.key?(key)
 
-        log_out([key, key.sub(/\.key\z/, ".session")] - data.keys)
+        keys = [key, key.sub(/\.key\z/, ".session")] - data.keys
+        @owner_logged_out = @users.names(data).none?(core.user)
+        if @owner_logged_out
+          remove_owner(keys)
+        else
+          core.remove_scope(keys)
+        end
       end
 
-      # Whether the request has logged the session's owner out.
-      def logged_out? = @logged_out
+      def owner_logged_out? = @owner_logged_out
 
-      # Whether the request has made a login, including one in another scope or a repeated one by the same user.
-      def made?(data = @contents.data, names = @users.names(data))
-        explicit?(data, names) || edits.assigned(data).any? { |key| bypassed?(key, data) }
+      # Whether the application has made a login, including one in another scope or a repeated one by the same user. The
+      # login of a remember cookie does not count.
+      def login_made?(data = @contents.data, names = @users.names(data))
+        explicit_login?(data, names) || edits.assigned(data).any? { |key| bypass_login?(key, data) }
       end
 
-      # Whether a user has logged in with an own credential, such as a password.
-      def authenticated?(data = @contents.data) = made?(data) && (@users.names(data) - carried(data)).any?
+      # Whether a user has logged in with a credential of her own, such as a password.
+      def credential_login?(data = @contents.data)
+        login_made?(data) && (@users.names(data) - carried_users(data)).any?
+      end
 
-      # Schedules any login or id renewal implied by +data+, and returns the resulting user. Sends no command.
-      def declare(data = @contents.data)
+      # Schedules the login or renewal that +data+ implies, and returns the resulting owner. Writes nothing.
+      def schedule(data = @contents.data)
         names = @users.names(data)
         user = core.user
         owner = names.include?(user) ? user : names.first
         core.cancel_scheduled
-        made = made?(data, names)
-        if owner && (owner != user || made) then core.schedule_login(login(owner, data, made))
-        elsif (seconds = grace(owner, data, made)) then core.schedule_renewal(seconds)
+        login_made = login_made?(data, names)
+        if owner && (login_made || owner != user)
+          core.schedule_login(login_made ? login_by_application(owner, data) : automatic_login(owner))
+        else
+          grace = renewal_grace(owner, data, login_made)
+          core.schedule_renewal(grace) if grace
         end
         owner
       end
 
-      # Like #declare, but also completes a logout that has cleared or overwritten the user's key.
-      def prepare(data, keep_empty:)
-        return if declare(data) || !(core.user || @logged_out)
+      # Like #schedule, but also completes a logout that has cleared or overwritten the user's key.
+      def prepare_save(data, keep_empty:)
+        owner = schedule(data)
+        return if owner
+        return unless core.user || @owner_logged_out
 
-        if data.empty? && !keep_empty then core.log_out
-        elsif core.user then core.remove_user(core.record.fields.keys - data.keys)
+        if data.empty? && !keep_empty
+          core.log_out
+        elsif core.user
+          core.remove_user(core.record.fields.keys - data.keys)
         end
-        declare(data)
+        schedule(data)
       end
 
-      # Removes unsaved logins from the Rack session object.
+      # Removes the unsaved logins from Rack's session object, and leaves it the users that the server has.
       def withdraw
-        known = core.data
-        @contents.restore(@users.strip(data).merge(known.except(*@users.strip(known).keys)))
-        stored(data)
-        @contents.forget_renewal
+        stored = core.data
+        stored_users = stored.except(*@users.strip(stored).keys)
+        @contents.restore(@users.strip(data).merge(stored_users))
+        record_stored(data)
+        @contents.cancel_renewal
         @withdrawn = true
       end
 
@@ -92,55 +117,67 @@ module Cloakroom
 
       private
 
-      def core = @exchange.core
+      def core = @state.core
 
       def data = @contents.data
 
       def options = @contents.options
 
-      def login(owner, data, made)
-        cookie = @remembered&.find { |each| each.user == owner }
-        proof = made ? proof(data) : (cookie && :cookie) || :session
-        Login.new(user: owner, proof: proof, began: credentials.began(owner, (cookie&.issued unless made)),
-                  limited: !cookie&.replaces, written: edits.written)
+      def remove_owner(keys)
+        core.remove_user(keys)
+        # After the response, the other Warden scopes are logged out too, because keeping them would need a new cookie.
+        @contents.restore(@users.strip(data)) if @state.sent?
       end
 
-      def proof(data)
-        return :credential if carried(data).empty?
+      def login_by_application(owner, data)
+        by_cookie = automatic_login_of(owner)
+        Login.new(user: owner, proof: proof(data), began: credentials.began(owner),
+                  limited: !by_cookie&.replaces_device, written: edits.written)
+      end
 
-        explicit?(data, @users.names(data)) ? :reauth : :session
+      # The owner comes from a remember cookie, or is another scope's user who stays after the owner's logout.
+      def automatic_login(owner)
+        by_cookie = automatic_login_of(owner)
+        proof = by_cookie ? :cookie : :session
+        Login.new(user: owner, proof: proof, began: credentials.began(owner, by_cookie&.issued),
+                  limited: !by_cookie&.replaces_device, written: edits.written)
+      end
+
+      def automatic_login_of(user) = @automatic_logins&.find { |login| login.user == user }
+
+      # What authenticates a login that the application has made. Login describes the values.
+      def proof(data)
+        return :credential if carried_users(data).empty?
+
+        explicit_login?(data, @users.names(data)) ? :reauth : :session
       end
 
       # The users whom only the session authenticates.
-      def carried(data) = edits.carried(data, anew: announced?) - credentials.passwords
+      def carried_users(data) = edits.carried_users(data, except_assigned: login_announced?) - credentials.passwords
 
       # Whether assigning a user is a login even if the value stays the same.
-      def announced? = options[:renew] || credentials.announced?
+      def login_announced? = options[:renew] || credentials.login_announced?
 
-      def explicit?(data, names)
-        options[:reauth] || edits.new_user?(names) ||
-          edits.assigned(data).any? { |key| announced? || edits.changed?(key, data) }
+      def explicit_login?(data, names)
+        return true if options[:reauth] || edits.new_user?(names)
+
+        edits.assigned(data).any? { |key| login_announced? || edits.changed?(key, data) }
       end
 
-      # Two-factor gems update the session and then call +bypass_sign_in+. Other gems call it on every request, which is
-      # harmless while the data is unchanged.
-      def bypassed?(key, data) = @users.warden_key?(key) && !core.was_reset? && core.changed?(data)
+      # Whether assigning the same user to +key+ is a login all the same. Two-factor gems update the session and then
+      # call +bypass_sign_in+. Other gems call it on every request, which is harmless while the data are unchanged.
+      def bypass_login?(key, data) = @users.warden_key?(key) && !core.was_reset? && core.changed?(data)
 
-      def log_out(keys)
-        @logged_out = @users.names(data).none?(core.user)
-        @logged_out ? core.remove_user(keys) : core.remove_scope(keys)
-        # Log out the other Warden scopes too, because keeping them would need a new session cookie.
-        @contents.restore(@users.strip(data)) if @logged_out && @exchange.sent?
-      end
-
-      # The old id's grace period, or nil if the id stays. An old id can still write, so it gets no grace period if an
-      # anonymous session changes: that may be a login which the option +user+ does not detect.
-      def grace(owner, data, made)
-        return owner && 0 if core.was_reset?
-        return 0 if made || @remembered
+      # The old id's grace period in seconds, or nil if the id stays.
+      def renewal_grace(owner, data, login_made)
+        # A session that was reset continues only if the request has put its user back.
+        return owner ? 0 : nil if core.was_reset?
+        return 0 if login_made || @automatic_logins
         return unless options[:renew]
+        # A change of an anonymous session may be a login that the option +user+ does not detect.
+        return 0 if owner.nil? && core.changed?(data)
 
-        owner || !core.changed?(data) ? @config.grace : 0
+        @config.grace
       end
     end
   end

@@ -9,8 +9,11 @@ module Cloakroom
 
       # Returns the session with this id. It is cached per request, so that a write sends only that request's changes.
       def self.of(config, request, id)
-        known = request ? request.env[KEY] ||= {} : {}
-        known[[config.object_id, Digest::SHA256.hexdigest(id.to_s)]] ||= new(config, id)
+        return new(config, id) unless request
+
+        request.env[KEY] ||= {}
+        cache_key = [config.object_id, Digest::SHA256.hexdigest(id.to_s)]
+        request.env[KEY][cache_key] ||= new(config, id)
       end
 
       def initialize(config, id)
@@ -22,14 +25,23 @@ module Cloakroom
       def inspect = "#<#{self.class}>"
 
       # Returns the session's data, or nil if there is no such session.
-      def data = (@core.data.tap { remember_read } if reopen.record.token)
+      def data
+        read_session
+        return unless exists?
+
+        data = @core.data
+        @last_read = @core.record
+        data
+      end
 
       # Saves the session's data, and returns whether it was stored.
       def write(data)
-        return false unless reopen.record.token
+        read_session
+        return false unless exists?
 
         data = Contents.storable(data)
-        raise NoCookie if (@users.names(data) - @users.names(@core.data)).any?
+        new_users = @users.names(data) - @users.names(@core.data)
+        raise NoCookie if new_users.any?
 
         save(data)
         true
@@ -37,9 +49,12 @@ module Cloakroom
         false
       end
 
-      def delete = reopen.log_out
+      def delete
+        read_session
+        @core.log_out
+      end
 
-      # Stand-ins for the Browser methods that the core calls.
+      # This object is its Core's browser. These are the methods of Browser that the Core calls.
       def cookie = nil
 
       def meta = {}
@@ -52,22 +67,26 @@ module Cloakroom
 
       private
 
-      def reopen = @core = Core.open(@config, @id, self)
+      def read_session
+        @core = Core.open(@config, @id, self)
+      end
 
-      def remember_read = @read = @core.record
+      def exists? = !@core.record.token.nil?
 
       def save(data)
-        @core.record.continue_from(@read) if @read
-        @core.save(@core.user && @users.names(data).none?(@core.user) ? log_out(data) : data)
-        remember_read if @read
+        @core.record.continue_from(@last_read) if @last_read
+        removes_owner = @core.user && @users.names(data).none?(@core.user)
+        data = remove_users(data) if removes_owner
+        @core.save(data)
+        @last_read = @core.record if @last_read
       end
 
       # Logs out all Warden scopes, because keeping one would need a new session id. Returns the remaining data, which
-      # is empty if the session has ended.
-      def log_out(data)
+      # are empty if the session has ended.
+      def remove_users(data)
         rest = @users.strip(data)
         @core.remove_user(@core.data.keys - rest.keys)
-        @core.record.token ? rest : {}
+        exists? ? rest : {}
       end
     end
   end

@@ -89,7 +89,7 @@ module Cloakroom
 
       def contents = @exchange.contents
 
-      def logged_out? = @reset || @exchange.logins.logged_out?
+      def logged_out? = @reset || @exchange.logins.owner_logged_out?
 
       def ended?(cookie, user, device)
         return true if cookie.tie && !device
@@ -116,7 +116,7 @@ module Cloakroom
       # Warden has stored the user as for a password login. This takes that back, and restores the earlier login.
       def restore(admission)
         key = admission.cookie.session_key
-        @exchange.logins.edits.restore(key, contents.session[key])
+        @exchange.logins.edits.add_to_baseline(key, contents.session[key])
         contents.options[:renew] = admission.renew
         core.user || !admission.user ? add(admission) : start_session(admission)
       end
@@ -151,7 +151,7 @@ module Cloakroom
         cookie, user, device = admission.to_a
         # "Log out other devices" may have spared the device, and its login then counts from this request.
         spared = device && !core.user && user && @devices.revoked?(user, cookie)
-        @exchange.logins.remembered(Logins::Remembered.new(user, (cookie.issued unless spared), device&.user == user))
+        @exchange.logins.record_automatic_login(Logins::AutomaticLogin.new(user: user, issued: (cookie.issued unless spared), replaces_device: device&.user == user))
         ties.admitted(cookie, user)
       end
 

@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # Tracks whether the response can still set a cookie, and keeps that cookie out of shared caches.
+    # Tracks whether the response can still set a cookie, and upholds the rule "shared caches get no cookie".
     class Response
       # The headers that override Cache-Control in a CDN or a reverse proxy.
       OVERRIDES = /(?:cdn-cache-control|\Asurrogate-control|\Ax-accel-expires)\z/i
@@ -14,9 +14,8 @@ module Cloakroom
 
       def initialize(request)
         @request = request
-        # Wrap rack.hijack to detect its use, because Rack 3 does not record a hijack in the environment.
         hijack = request.get_header("rack.hijack")
-        request.set_header("rack.hijack", -> { hijack.call.tap { @over = true } }) if hijack
+        detect_hijack(hijack) if hijack
       end
 
       # Whether the headers have been sent, or the application has taken over the connection.
@@ -27,7 +26,9 @@ module Cloakroom
       def error? = @status.to_i >= 400 || @request.has_header?("action_dispatch.exception")
 
       # Records that the store has set a cookie, so the response must be private.
-      def personal! = @personal = true
+      def mark_private
+        @private = true
+      end
 
       # Commits the session and finalizes the headers. By convention, the status -1 means that the application has taken
       # over the socket.
@@ -35,25 +36,37 @@ module Cloakroom
         @status ||= response.status.to_i
         @over = true if @status.negative?
         yield
-        make_private(response.headers) if @personal
+        make_private(response.headers) if @private
         @over = true
       end
 
       private
+
+      # Wraps rack.hijack, because Rack 3 does not record its use in the environment.
+      def detect_hijack(hijack)
+        wrapper = lambda do
+          socket = hijack.call
+          @over = true
+          socket
+        end
+        @request.set_header("rack.hijack", wrapper)
+      end
 
       # Makes the response private, so that no shared cache serves its cookie to other users. Rack 2 header names may be
       # in any case.
       def make_private(headers)
         names = headers.each_key.to_a
         names.grep(OVERRIDES).each { |name| headers.delete(name) }
-        name = names.find { |each| each.casecmp?("cache-control") } || Rack::CACHE_CONTROL
+        name = names.find { |header| header.casecmp?("cache-control") } || Rack::CACHE_CONTROL
         headers[name] = headers[name] ? without_sharing(headers[name]) : UNCACHED
       end
 
       def without_sharing(value)
         directives = Array(value).join(",").scan(DIRECTIVE).map(&:strip)
         sharing, others = directives.partition { |directive| SHARING.match?(directive) }
-        sharing == ["private"] || directives == ["no-store"] ? value : [*others, "private"].join(", ")
+        return value if sharing == ["private"] || directives == ["no-store"]
+
+        [*others, "private"].join(", ")
       end
     end
   end

@@ -17,7 +17,7 @@ module Cloakroom
       def self.password(record, began = nil)
         request = Client.listener or return
         mappings = ::Devise.mappings.values.select { |mapping| record.is_a?(mapping.to) }
-        request.credentials.password(mappings.filter_map { |each| user_name(request.users, each, record) }, began)
+        request.credentials.record_password(mappings.filter_map { |each| user_name(request.users, each, record) }, began)
       end
 
       # Describes the customizations with which a "remember me" cookie may outlive its device.

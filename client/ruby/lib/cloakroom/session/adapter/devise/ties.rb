@@ -30,8 +30,8 @@ module Cloakroom
 
       # The block saves the session, and returns whether it did.
       def commit
-        owner = logins.declare
-        authenticated = owner && logins.authenticated?
+        owner = logins.schedule
+        authenticated = owner && logins.credential_login?
         saved = (yield if authenticated || devices_alive?)
         return drop_issued unless saved && current?
 
@@ -54,7 +54,7 @@ module Cloakroom
       # Whether the devices of the admitted cookies have outlasted the request, unless it has ended them itself.
       def devices_alive?
         @admitted.all? do |cookie, user|
-          !cookie.tie || !logged_in?(cookie) || logins.credentials.revoked?(user) || @devices.find(cookie.tie, user)
+          !cookie.tie || !logged_in?(cookie) || logins.credentials.own_revocation?(user) || @devices.find(cookie.tie, user)
         end
       end
 
@@ -89,7 +89,7 @@ module Cloakroom
 
       def write(cookies, tie)
         cookies.each { |cookie| cookie.write(tie) }
-        @exchange.response.personal! if cookies.any? || @issued.any?
+        @exchange.response.mark_private if cookies.any? || @issued.any?
       end
 
       def moved?(cookie) = cookie.tie.nil? || cookie.mark != core.link_id

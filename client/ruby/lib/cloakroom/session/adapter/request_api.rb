@@ -1,0 +1,139 @@
+# frozen_string_literal: true
+
+require_relative "../compat/released_names"
+
+module Cloakroom
+  module Session
+    # The object in <tt>env["cloakroom"]</tt>: the calls that an application can make on the request's session, mainly
+    # to list and log out the user's devices.
+    #
+    # This class is a String because Rack requires string values for keys without a dot. A hash default would not work,
+    # because Action Cable merges the environment into another hash.
+    class RequestApi < String
+      include Plain
+
+      KEY = "cloakroom"
+
+      def initialize(state)
+        super(KEY)
+        @state = state
+      end
+
+      def client = @state.client
+
+      # The logged-in user as recorded on the server, or nil.
+      def user
+        if core.was_reset?
+          # The server still has the user, but the session continues only if the request has put a user back.
+          owner = @state.logins.schedule
+          return unless owner
+        end
+        core.user
+      end
+
+      def devices
+        as_user(otherwise: []) do
+          record = core.record
+          next client.devices(user, current: record.token) unless record.handle
+
+          client.devices(user).each { |device| device.current = device.handle == record.handle }
+        end
+      end
+
+      def end_device(handle) = as_user(otherwise: false) { client.end_device(user, handle) }
+
+      def end_other_devices
+        as_user(otherwise: 0) do
+          record = core.record
+          raise Gone, "the session has ended, or has another id" unless can_be_kept?(record)
+
+          client.end_all_devices(user, except: record.token)
+        end
+      end
+
+      def end_all_devices = as_user(otherwise: 0) { client.end_all_devices(user) }
+
+      def update_all_devices(set: {}, remove: [])
+        as_user(otherwise: 0) { client.update_all_devices(user, set: set, remove: remove) }
+      end
+
+      # Returns the reason why the cookie's session ended, or nil.
+      def why_ended
+        id = @state.browser.id
+        client.why_ended(id) if Ids::FORMAT.match?(id.b)
+      end
+
+      # The user's sessions that have ended, newest first.
+      def ended_devices = as_user(otherwise: []) { client.ended_devices(user) }
+
+      # Aliases for the method names of version 0.3.0.
+      alias end_others end_other_devices
+      alias end_all end_all_devices
+      alias why why_ended
+      alias ended ended_devices
+
+      # Atomically adds to an integer on the server, so that no concurrent increment is lost.
+      def increment(key, step = 1)
+        @state.synchronize do
+          session = @state.contents.session
+          total = increment_on_server(key.to_s, step)
+          session[key] = total || (session[key].to_i + step)
+        end
+      end
+
+      # Restarts the request's age, so that only a later "log out everywhere" refuses its login. Call this after another
+      # service or a job has reset the password, or just before checking one. Assigning the user is then a login.
+      def begin_login
+        @state.logins.credentials.begin_login
+        nil
+      end
+
+      # Logs the same user in again, as after a second factor. The id changes, and the old one has no grace period.
+      def reauth
+        @state.contents.options[:reauth] = true
+        nil
+      end
+
+      # Saves now instead of after the response is made, so that the application can rescue a refused login.
+      def save = @state.save
+
+      private
+
+      def plain = to_s
+
+      def core = @state.core
+
+      # Runs the block for the session's user, after saving a pending login. Without a user, returns +otherwise+.
+      def as_user(otherwise:, &block)
+        @state.synchronize do
+          @state.logins.schedule
+          save if core.new_user?
+          core.record.check_grace
+          next otherwise unless user
+
+          Client.reporting_to(DeviceCallListener.new(@state), &block)
+        end
+      end
+
+      # Asks the server whether it can keep this session while it ends the user's others. If another request has
+      # replaced the id, that takes a server which can keep a session by its handle.
+      def can_be_kept?(record)
+        return true if record.live?
+        return false if client.connection.compat.server_before_v04?
+
+        record.device_exists?
+      end
+
+      # Returns the total, or nil if the server does not have the value that the request sees.
+      def increment_on_server(key, step)
+        @state.logins.schedule
+        return if core.record.token.nil? || core.was_reset? || core.new_user?
+        return unless @state.contents.session[key] == core.data[key]
+
+        core.record.increment(key, step)
+      rescue Gone
+        nil
+      end
+    end
+  end
+end

@@ -1,0 +1,296 @@
+# frozen_string_literal: true
+
+require "forwardable"
+require "monitor"
+
+module Cloakroom
+  module Session
+    # What the store remembers about one request. It connects Rack's session object to the Core, and goes through these
+    # stages:
+    #
+    #   :open        the application runs, and its changes wait for the commit
+    #   :committing  Rack commits the session, which calls #write
+    #   :sent        no cookie can be set any more, so each change is stored at once or raises
+    #   :failed      the application or the commit has raised, and only logouts have an effect
+    #
+    # ActionController::Live and Action Cable use the session in other threads during the commit, hence the lock.
+    class RequestState
+      extend Forwardable
+
+      KEY = "cloakroom.request_state"
+
+      attr_reader :logins, :changes, :contents, :browser, :response
+
+      def_delegators :@config, :client, :users, :watcher, :lifetime
+
+      def initialize(config, browser, core = nil)
+        @lock = Monitor.new
+        @config = config
+        @browser = browser
+        @core = core
+        @response = Response.new(browser.request)
+        @contents = Contents.new(browser.request, config.users)
+        @logins = Logins.new(config, self)
+        @changes = Changes.new(self)
+        @stage = :open
+      end
+
+      def inspect = "#<#{self.class} #{@stage}>"
+
+      def synchronize(&block) = @lock.synchronize(&block)
+
+      # Returns the Core. The first call reads the session.
+      def core
+        # After a successful response, only a stream or a socket still uses the session.
+        return core_with_socket_access if @stage == :sent && !response.error?
+
+        @core || open_core
+      end
+
+      # Whether the session has been read.
+      def opened? = !@core.nil?
+
+      def committing? = @stage == :committing
+
+      def sent? = @stage != :failed && response.over?
+
+      def cookie_possible? = @stage == :open && !response.over? && browser.accepts_cookie?
+
+      # Whether the response must set the session cookie, as the commit has decided.
+      def sets_cookie? = @sets_cookie
+
+      # Whether a nested middleware can share this middleware's session.
+      def shared_with?(browser) = @stage == :open && @browser.same_request_and_options?(browser)
+
+      # Whether a nested middleware uses a different session while this one is still open.
+      def surrounds?(browser) = @stage == :open && !@browser.same_session?(browser)
+
+      # Copies the Core for a second middleware that uses the same cookie, or returns nil.
+      #
+      # The first middleware reads the session, and another request logs the user out. If the second middleware read the
+      # session again, it would find no user, and mistake the data that it inherits from the first for a new login.
+      def core_for(config, browser)
+        @core&.copy(config, browser) if @browser.same_session?(browser)
+      end
+
+      # Wraps Rack's load of the session, which returns the id and the data.
+      def load
+        synchronize do
+          is_refreshed = refresh_before_load == :refreshed
+          id_and_data = yield
+          logins.record_loaded(id_and_data.last) if is_refreshed || !@loaded
+          @loaded = true
+          id_and_data
+        end
+      end
+
+      # Returns the id that the browser will have after the response, or nil. By the rule "the framework works as
+      # usual", an id that the application has seen must be valid, so the session is then stored even if it is empty.
+      def id
+        synchronize do
+          next stored_id if committing? || !cookie_possible?
+          next stored_id unless contents.session.loaded? || core.record.token
+
+          logins.schedule
+          @id_was_seen = true
+          Rack::Session::SessionId.new(core.id)
+        end
+      end
+
+      # The id under which the session is stored now, or nil.
+      def stored_id
+        token = core.record.token
+        Rack::Session::SessionId.new(token) if token
+      end
+
+      # Whether +id+ refers to this request's session. During the commit, Rack may pass another middleware's id.
+      def own_id?(id) = committing? || id.nil? || core.id?(id.to_s)
+
+      # Switches to the session that has this id. An unknown id is not adopted: a loaded session is renewed instead.
+      def switch_to_id(id)
+        synchronize do
+          next if opened? && core.id?(id&.to_s)
+
+          found = Core.open(@config, id.to_s, browser)
+          if found.record.token || !contents.session.loaded?
+            switch_to(found)
+          else
+            contents.options[:renew] = true
+          end
+        end
+      end
+
+      # Deletes the session. Rack calls this for session.destroy, and during the commit for the options +drop+ and
+      # +renew+. A renewal deletes nothing here, because #write replaces the id.
+      def delete
+        synchronize do
+          next if committing? && !contents.options[:drop]
+
+          contents.restore({}) if contents.session.loaded?
+          if cookie_possible?
+            core.reset
+          else
+            core.log_out
+          end
+          @id_was_seen = false
+        end
+      end
+
+      # Empties the session object after this request has logged out its own device.
+      def discard
+        synchronize do
+          contents.restore({})
+          logins.record_stored({})
+          core.log_out
+          @id_was_seen = false
+        end
+      end
+
+      # Saves the session before or after the commit. A login that fails is also removed from the session object.
+      def save
+        synchronize do
+          data = contents.data
+          logins.prepare_save(data, keep_empty: @id_was_seen)
+          raise NoCookie if !cookie_possible? && core.needs_cookie?(data)
+
+          core.save(data)
+        rescue LimitReached, Blocked, Gone, NoCookie => e
+          save_failed(e, data)
+        end
+      end
+
+      # Runs Rack's commit, which calls #write unless the session is skipped. A socket may commit many times.
+      def commit(rack_response, &block)
+        synchronize do
+          stage_before = @stage
+          @stage = :committing
+          @sets_cookie = nil
+          @written = nil
+          response.finish(rack_response, &block)
+          finish_commit
+        ensure
+          @stage = stage_before if committing?
+        end
+      end
+
+      # Saves the session during the commit. Returns whether it was committed, so that the response may set cookies.
+      #
+      # If another request has logged the session out meanwhile, the write raises Gone. By the rule "what has ended
+      # stays ended", this request's changes are then dropped, and it responds as usual but without a cookie. A login
+      # must not be lost silently, so in that case the error fails the request.
+      def write(data)
+        Invariant.check(committing?, "only the commit writes the session for a response")
+        @written = data
+        logins.prepare_save(data, keep_empty: @id_was_seen)
+        update_defer_option unless response.over?
+        return write_without_cookie(data) if response.over? || contents.options[:defer]
+
+        @sets_cookie = core.commit(data, seconds: changes.requested_lifetime(lifetime), keep_empty: @id_was_seen)
+        true
+      rescue Gone => e
+        write_failed(e, data)
+      end
+
+      # Ends the request. Unless the commit has succeeded, this undoes a login whose cookie will never be sent.
+      def close
+        synchronize do
+          next if @stage == :sent
+
+          @stage = :failed
+          @core&.close
+        end
+      end
+
+      private
+
+      # Another thread may have read the session while this one was waiting for the lock.
+      def open_core
+        synchronize do
+          @core = Core.open(@config, browser.id, browser) unless opened?
+          @core
+        end
+      end
+
+      def core_with_socket_access
+        opened = @core || open_core
+        opened.record.start_socket_access
+        opened
+      end
+
+      # Reads the session again on a socket, and when the application reloads it. Returns the result of Storage#refresh.
+      def refresh_before_load
+        return :skipped unless opened? && (@loaded || sent?)
+
+        outcome = core.refresh
+        raise Gone, "the session has another id" if outcome == :id_replaced && @loaded
+
+        outcome
+      end
+
+      def switch_to(found)
+        @core&.close
+        @core = found
+        @loaded = false
+        @id_was_seen = false
+        contents.reload if found.record.token
+      end
+
+      # Rack's option +defer+ withholds the cookie. It is turned off for a new id, without which the browser is lost.
+      def update_defer_option
+        options = contents.options
+        options[:defer] = !core.new_id? if options[:defer]
+      end
+
+      def write_without_cookie(data)
+        raise NoCookie if core.new_id?
+
+        core.save(data) if core.record.token
+        false
+      end
+
+      def finish_commit
+        @core&.close
+        logins.record_stored(@written || contents.data) if @loaded
+        contents.cancel_renewal
+        @stage = :sent
+      end
+
+      def write_failed(error, data)
+        if logins.login_made?
+          log_revocation(error)
+          raise error
+        end
+        log_dropped_changes(error, data)
+        false
+      end
+
+      # Drops a write to an ended session, as #write does. Raises for any other error, for a login, and for data that
+      # are written after the response, by the rule "a call succeeds or raises".
+      def save_failed(error, data)
+        if error.is_a?(Gone)
+          must_raise = logins.login_made? || (sent? && data.any?)
+          return log_dropped_changes(error, data) unless must_raise
+
+          log_revocation(error)
+        end
+        logins.withdraw
+        raise error
+      end
+
+      # A revoked login is logged even if the application rescues the error.
+      def log_revocation(error)
+        browser.warn("a login was refused: #{error.message}") if error.revoked?
+      end
+
+      # +data+ is nil if loading the session has raised the error.
+      def log_dropped_changes(error, data)
+        if error.revoked?
+          log_revocation(error)
+        elsif data && core.changed?(data)
+          browser.warn("the changes of a request were dropped: #{error.message}")
+        end
+        nil
+      end
+    end
+  end
+end
