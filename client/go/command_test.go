@@ -106,7 +106,7 @@ func TestCommandThatHasNotRunIsRepeated(t *testing.T) {
 			"READONLY a replica", "STALE a replica", "NOREPLICAS Not enough good replicas to write.",
 			"ERR max number of clients reached"} {
 			site := direct.behind(&faults{reply: "-" + reply + "\r\n"}, kind)
-			response := site.visit(direct.login(nil), func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+			response := site.request(direct.login(nil), func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
 				count, counted := s.Increment(ctx, "count", 1)
 				devices, ended := site.EndAllDevices(ctx, "ana")
 				equal(t, []any{kind, reply, count, devices, errors.Join(counted, ended)}, []any{kind, reply, int64(1), 1, nil})

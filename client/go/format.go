@@ -1,41 +1,38 @@
 package cloakroom
 
+// The stored format is the same in Node, Python and Go. client/FORMAT.md defines it.
+
 import (
-	"cmp"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
-// The stored format is the same in all languages. client/FORMAT.md defines it.
+// The private fields that this package reads or writes.
 const (
-	newestField, replacedField = ".newest", "_replaced_tokens"
-	lifetimeField              = ".lifetime"
-	maxAgeField, expiresField  = "_cookie_max_age", "_cookie_expires"
-	secondsMax                 = 315360000
-	idLetters                  = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+	newestField       = ".newest"          // Node's tag of the current id
+	replacedField     = "_replaced_tokens" // the digests of the last renewed ids
+	earlierDataField  = "__proto__"        // Node's copy of what renewals have overwritten
+	lifetimeField     = ".lifetime"        // the cookie's lifetime, as Node and Go store it
+	pythonMaxAgeField = "_cookie_max_age"
+	pythonExpiryField = "_cookie_expires"
 )
 
-var privateFields = []string{newestField, replacedField, lifetimeField, maxAgeField, expiresField,
-	"__proto__", "_valid_until", ".text"}
+// privateFields are hidden from the application.
+var privateFields = []string{
+	newestField, replacedField, earlierDataField, lifetimeField, pythonMaxAgeField, pythonExpiryField,
+	"_valid_until", ".text",
+}
 
-func isPrivate(key string) bool     { return slices.Contains(privateFields, key) }
-func seconds(d time.Duration) int64 { return min(int64((d-1)/time.Second)+1, secondsMax) }
-func hashOf(id string) []byte       { sum := sha256.Sum256([]byte(id)); return sum[:] }
-func digestOf(id string) string     { return hex.EncodeToString(hashOf(id)[:6]) }
-func tagOf(id string) string        { return `"` + id[3:7] + `"` }
-func isID(id string) bool {
-	return len(id) >= 22 && len(id) <= 128 && strings.Trim(id, idLetters) == ""
+func isPrivate(key string) bool {
+	return slices.Contains(privateFields, key)
 }
 
 // Fields are a session's values as JSON, by key. In a set of changes, "" deletes the key.
 type Fields map[string]string
 
+// fieldsOf reads a list of names and values.
 func fieldsOf(flat []string) Fields {
 	fields := make(Fields, len(flat)/2)
 	for pair := range slices.Chunk(flat, 2) {
@@ -44,32 +41,42 @@ func fieldsOf(flat []string) Fields {
 	return fields
 }
 
-// with applies changes in place, and returns f.
-func (f Fields) with(changes Fields) Fields {
+// apply makes the changes in place.
+func (f Fields) apply(changes Fields) {
 	for name, value := range changes {
-		if f[name] = value; value == "" {
+		if value == "" {
 			delete(f, name)
+		} else {
+			f[name] = value
 		}
 	}
-	return f
+}
+
+// with returns a copy of f with the changes.
+func (f Fields) with(changes Fields) Fields {
+	result := Fields{}
+	result.apply(f)
+	result.apply(changes)
+	return result
 }
 
 // options returns the options DEL and FIELDS that make these changes.
-func (f Fields) options() (words []any) {
+func (f Fields) options() []any {
 	var deleted, written []any
 	for name, value := range f {
 		if value == "" {
 			deleted = append(deleted, name)
 		} else {
-			written = append(written, []any{name, value})
+			written = append(written, name, value)
 		}
 	}
-	if deleted != nil {
-		words = []any{"DEL", len(deleted), deleted}
+	if deleted == nil {
+		return []any{"FIELDS", len(written) / 2, written}
 	}
-	return append(words, "FIELDS", len(written), written)
+	return []any{"DEL", len(deleted), deleted, "FIELDS", len(written) / 2, written}
 }
 
+// encodeJSON returns the field for a value of the managed store.
 func encodeJSON(key string, value any) (string, error) {
 	if isPrivate(key) {
 		return "", fmt.Errorf("cloakroom: the key %q is reserved for the store", key)
@@ -78,48 +85,14 @@ func encodeJSON(key string, value any) (string, error) {
 	return string(encoded), err
 }
 
-// lifetime describes the cookie. Without MaxAge, the namespace's policy decides for the session.
-type lifetime struct {
-	MaxAge int64 `json:"maxAge,omitempty"` // seconds
-	SentAt int64 `json:"sentAt"`           // Unix milliseconds
-}
+// replacedIDsMax is how many digests replacedField keeps.
+const replacedIDsMax = 8
 
-func (l lifetime) cookieAge() int64 { return cmp.Or(l.MaxAge, 14*86400) }
-
-// lifetime returns false if the cookie ends with the browser. usual is the reader's own MaxAge.
-func (f Fields) lifetime(usual int64) (l lifetime, isPersistent bool) {
-	if own := f[lifetimeField]; own != "" {
-		err := json.Unmarshal([]byte(own), &l)
-		return l, err == nil
+// addReplacedID returns the value of replacedField after a renewal of id.
+func addReplacedID(field, id string) string {
+	digests := append(strings.Fields(field), digestOf(id))
+	if len(digests) > replacedIDsMax {
+		digests = digests[len(digests)-replacedIDsMax:]
 	}
-	expires, _, _ := strings.Cut(f[expiresField], ".")
-	l.MaxAge = cmp.Or(digits(f[maxAgeField]), usual)
-	l.SentAt = (digits(expires) - l.MaxAge) * 1000
-	return l, f[maxAgeField] != "" || expires != ""
-}
-
-func crc16(crc uint16, name string) uint16 {
-	for i := range len(name) {
-		crc ^= uint16(name[i]) << 8
-		for range 8 {
-			crc = crc<<1 ^ 0x1021*(crc>>15)
-		}
-	}
-	return crc
-}
-
-// placedID makes an id of 35 characters from a secret seed, in the cluster slot of home.
-func placedID(home, seed string) string {
-	_, rest, _ := strings.Cut(home, "{")
-	if tag, _, isClosed := strings.Cut(rest, "}"); isClosed && tag != "" {
-		home = tag
-	}
-	for slot := crc16(0, home); ; seed += "+" {
-		head := base64.RawURLEncoding.EncodeToString(hashOf(seed))[:33]
-		for i, crc := 0, crc16(0, head); i < 64*64; i++ {
-			if suffix := string([]byte{idLetters[i/64], idLetters[i%64]}); (crc16(crc, suffix)^slot)&16383 == 0 {
-				return head + suffix
-			}
-		}
-	}
+	return strings.Join(digests, " ")
 }

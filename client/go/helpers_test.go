@@ -37,7 +37,7 @@ func (s site) serve(r *http.Request, p page) *http.Response {
 	return w.Result()
 }
 
-func (s site) visit(cookie *http.Cookie, p page) *http.Response {
+func (s site) request(cookie *http.Cookie, p page) *http.Response {
 	r := httptest.NewRequest("GET", "/", nil)
 	if cookie != nil {
 		r.AddCookie(cookie)
@@ -47,15 +47,15 @@ func (s site) visit(cookie *http.Cookie, p page) *http.Response {
 
 // sees returns the user, followed by the session's keys.
 func (s site) sees(cookie *http.Cookie) (all []string) {
-	s.visit(cookie, func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+	s.request(cookie, func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
 		all = append([]string{s.User()}, s.Keys()...)
 	})
 	return all
 }
 
-func (s site) do(words ...any) any {
+func (s site) do(args ...any) any {
 	s.t.Helper()
-	reply, err := s.server.Client.Do(s.t.Context(), words...).Result()
+	reply, err := s.server.Client.Do(s.t.Context(), args...).Result()
 	equal(s.t, err, nil)
 	return reply
 }

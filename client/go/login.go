@@ -1,24 +1,22 @@
 package cloakroom
 
 import (
-	"cmp"
 	"context"
 	"crypto/hmac"
-	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
-	"strings"
 	"time"
 )
 
-// Login logs a user in under a new id, and ends all earlier ids. It keeps the values, unless they are another
-// user's, whose login it ends. A refusal is [ErrSessionLimit], [ErrBlocked] or [ErrRevoked], and changes nothing.
+// Login logs a user in under a new id, and ends all earlier ids. It keeps the values, unless they
+// are another user's, whose login it ends. A refusal is [ErrSessionLimit], [ErrBlocked] or
+// [ErrRevoked], and changes nothing.
 func (s *Session) Login(ctx context.Context, user string) error {
-	defer s.lock()()
-	return s.logIn(ctx, login{user, s.m.idleSeconds, s.m.usualCookie(), false})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.logIn(ctx, &login{user: user, lifetime: s.manager.defaultLifetime()})
 }
 
 // LoginFor is like [Session.Login] with another lifetime, as for "remember me".
@@ -26,235 +24,280 @@ func (s *Session) LoginFor(ctx context.Context, user string, d time.Duration) er
 	if d < time.Second {
 		return fmt.Errorf("cloakroom: the lifetime is %v, and must be at least 1s", d)
 	}
-	defer s.lock()()
-	return s.logIn(ctx, login{user, seconds(d), s.m.cookie(lifetime{MaxAge: seconds(d)}, true), false})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.logIn(ctx, &login{user: user, lifetime: lifetime{MaxAge: seconds(d), isPersistent: true}})
 }
 
 // Reauth logs the current user in again, and keeps the device, the values and the lifetime. Call it
-// after a second factor, and then store the privilege: no old cookie gains it. After a logout, it gives [ErrNoSession].
+// after a second factor, and then store the privilege: no old cookie gains it. After a logout, it
+// gives [ErrNoSession].
 func (s *Session) Reauth(ctx context.Context) error {
-	defer s.lock()()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.user == "" {
 		return ErrNoSession
 	}
-	l, isPersistent := s.lifetime()
-	return s.logIn(ctx, login{s.user, l.MaxAge, s.m.cookie(l, isPersistent), true})
+	return s.logIn(ctx, &login{user: s.user, lifetime: s.lifetime(), isReauth: true})
 }
 
-// Renew replaces the id, unless another request just has. Running requests can still save under a
-// user's old id for 10 seconds, but new ones get no session. Grant a privilege with Reauth instead.
-func (s *Session) Renew(ctx context.Context) error {
-	defer s.lock()()
-	if s.id == "" {
-		return nil
-	} else if s.hasHeaders {
-		return ErrNoCookie
-	}
-	id, private := placedID(cmp.Or(s.user, s.id), rand.Text()+rand.Text()), s.m.cookie(s.lifetime())
-	if s.user == "" {
-		return s.rotate(ctx, id, private, "GRACE", 0)
-	}
-	replaced := strings.Fields(s.fields[replacedField] + " " + digestOf(s.id))
-	private[replacedField] = strings.Join(replaced[max(0, len(replaced)-8):], " ")
-	err := s.rotate(ctx, id, private, "GRACE", grace.Milliseconds())
-	if errors.Is(err, ErrNoSession) {
-		_, err = s.follow(ctx, "NODATA")
-	}
-	return err
-}
-
-// Logout ends the session with its values, even under a renewed id. A later Set begins a new session.
-func (s *Session) Logout(ctx context.Context) error { defer s.lock()(); return s.logOut(ctx) }
-
-// RemoveUser ends the login, but keeps the id and the values.
-func (s *Session) RemoveUser(ctx context.Context) error {
-	defer s.lock()()
-	if s.id == "" && s.isLate {
-		return s.logOut(ctx)
-	} else if s.user == "" {
-		return nil
-	} else if _, err := s.m.onOldKey(ctx, "DEL", s.id); err != nil {
-		return err
-	}
-	l, _ := s.lifetime()
-	version, err := s.write(ctx, "SESSION.SET", nil, "LOGOUT", "IDLE", l.cookieAge(), "ABS", secondsMax)
-	if errors.Is(err, ErrNoSession) {
-		var found reading
-		if found, err = s.m.peek(ctx, s.id); err == nil && (found.id == "" || found.user != "") {
-			return s.logOut(ctx)
-		}
-		version = found.version // Another request, or an earlier attempt, has removed the user.
-	}
-	if err == nil {
-		s.user, s.version = "", number(version)
-	}
-	return err
-}
-
-func (s *Session) logOut(ctx context.Context) (err error) {
-	var count any
-	if s.id != "" || s.isLate {
-		count, err = s.m.retire(ctx, "SESSION.DESTROY", cmp.Or(s.id, s.sent), "FOLLOW")
-	}
-	if err == nil { // If nothing has ended, the browser may have a newer cookie, which must stay.
-		s.stored, s.changes, s.unconfirmed, s.owesCookie = stored{}, Fields{}, "", s.owesCookie || number(count) > 0
-	}
-	return err
-}
-
-func (s *Session) handleOf(user string) string {
-	if user != s.user {
-		return ""
-	}
-	return s.handle
-}
-
-func (s *Session) end(_ context.Context, ends func(*stored) bool, run func() error) error {
-	err := run()
-	if err == nil && ends(&s.stored) {
-		s.stored, s.changes, s.unconfirmed, s.owesCookie = stored{}, Fields{}, "", true
-	}
-	return err
-}
-
-// issued notes the outcome of a command that stores a new id. If it is unknown, the client gets both ids.
-func (s *Session) issued(id string, err error) error {
-	if err == nil {
-		s.id, s.unconfirmed, s.owesCookie, s.isLate = id, "", true, false
-	} else if !hasCode(err, refusals...) {
-		s.unconfirmed, s.owesCookie = id, true
-	}
-	return err
-}
-
-func (s *Session) rotate(ctx context.Context, id string, private Fields, words ...any) error {
-	if _, err := s.m.onOldKey(ctx, "DEL", s.id); err != nil {
-		return err
-	} else if s.fields[newestField] != "" {
-		private[newestField] = tagOf(id)
-	}
-	_, err := s.write(ctx, "SESSION.ROTATE", private, "TO", id, words)
-	return s.issued(id, err)
-}
-
-// follow returns the full reply for the request's login, even if its id has been renewed.
-func (s *Session) follow(ctx context.Context, option any) (map[any]any, error) {
-	reply, err := s.m.call(ctx, "SESSION.GET", s.id, "NOTOUCH", "FOLLOW", option, "NS", s.m.namespace)
-	if named(reply)["user"] != s.user {
-		return nil, cmp.Or(err, ErrNoSession)
-	}
-	return named(reply), nil
-}
-
+// login is a login that is being stored.
 type login struct {
 	user     string
-	idle     int64 // seconds, or 0 for the policy's
-	cookie   Fields
+	lifetime lifetime
 	isReauth bool
+
+	// logIn fills these in, for whichever step stores the login.
+	lifetimeChanges Fields
+	options         []any // META and IDLE
 }
 
-// logIn replaces the session's id. Failing that, it joins the request's twin or starts anew. Twins
-// are requests that send the same form with the same id, and derive the same new id from it.
-func (s *Session) logIn(ctx context.Context, l login) error {
+// logIn stores a login, and makes it the request's session.
+//
+// The new id is chosen here and not by the server, so the command that stores it can be repeated.
+// If its reply is lost, [Store.call] repeats it for 3 seconds, and it takes effect once. If no reply
+// ever comes, logIn returns the error, and the cookie gets both ids: see keepUnconfirmedID.
+func (s *Session) logIn(ctx context.Context, l *login) error {
 	if l.user == "" {
 		return errors.New("cloakroom: a login needs a user")
-	} else if s.hasHeaders {
+	}
+	if s.headersSent {
 		return ErrNoCookie
 	}
-	seed, hasTwins := rand.Text()+rand.Text(), len(s.m.options.Secret) > 0 && s.sent != "" && (s.id == s.sent || s.id == "")
-	if hasTwins {
-		mac := hmac.New(sha256.New, s.m.options.Secret)
-		fmt.Fprintf(mac, "%q %t", []string{s.m.namespace, s.sent, l.user, s.from.Method, s.from.URL.Path}, l.isReauth)
-		seed = string(mac.Sum(nil))
+	l.lifetimeChanges = s.manager.lifetimeChanges(l.lifetime)
+	l.options = s.manager.metaOption(s.httpRequest)
+	if l.lifetime.MaxAge > 0 {
+		l.options = append(l.options, "IDLE", l.lifetime.MaxAge)
 	}
-	id, terms, err := placedID(l.user, seed), s.m.metaOption(s.from), ErrNoSession
-	if l.idle > 0 {
-		terms = append(terms, "IDLE", l.idle)
+
+	if err := s.storeLogin(ctx, l); err != nil {
+		return err
 	}
-	if s.id != "" && (s.user == "" || s.user == l.user) {
-		words := []any{"USER", l.user, terms, newer{"NOREUSE"}}
-		if _, isSpared := s.revoked[s.user]; !isSpared { // Otherwise only a twin's revocation could refuse it.
-			words = append(words, s.loginAge(l.user))
+	invariant(s.id != "" && s.mustSendCookie, "a login has an id that the response will send")
+	s.user = l.user
+	return s.fitLifetime(ctx, l.lifetime)
+}
+
+// storeLogin tries three steps in turn. A step that finds no session to continue returns
+// ErrNoSession, and leads to the next. Any other error, such as a lost reply, ends the login.
+func (s *Session) storeLogin(ctx context.Context, l *login) error {
+	newID, isDerived := s.chooseLoginID(l)
+
+	isOtherUser := s.user != "" && s.user != l.user
+	if s.id != "" && !isOtherUser {
+		err := s.rotateSession(ctx, l, newID)
+		if !errors.Is(err, ErrNoSession) {
+			return err
 		}
-		err = s.rotate(ctx, id, Fields{lifetimeField: l.cookie[lifetimeField], maxAgeField: "", expiresField: ""}, words)
 	}
-	if errors.Is(err, ErrNoSession) && hasTwins {
-		err = s.join(ctx, l.user, id)
+	if isDerived {
+		err := s.joinDuplicate(ctx, l.user, newID)
+		if !errors.Is(err, ErrNoSession) {
+			return err
+		}
 	}
-	if errors.Is(err, ErrNoSession) {
-		err = s.restart(ctx, l, terms)
+	return s.startNewSession(ctx, l)
+}
+
+// chooseLoginID returns the derived id if there can be a duplicate login, or else a random id.
+//
+// A double click sends the login form twice with the same cookie id. Both requests compute the same
+// new id from it, so the browser is logged in as one device, whichever response it keeps. Nobody
+// can compute that id without the secret. See the rule "a form can be sent twice".
+func (s *Session) chooseLoginID(l *login) (id string, isDerived bool) {
+	secret := s.manager.options.Secret
+	hasIssuedID := s.id != "" && s.id != s.cookieID
+	if len(secret) == 0 || s.cookieID == "" || hasIssuedID {
+		return randomID(l.user), false
 	}
+	form := []string{s.manager.namespace, s.cookieID, l.user, s.httpRequest.Method, s.httpRequest.URL.Path}
+	mac := hmac.New(sha256.New, secret)
+	fmt.Fprintf(mac, "%q %t", form, l.isReauth)
+	return placedID(l.user, string(mac.Sum(nil))), true
+}
+
+// rotateSession logs the request's own session in under newID. The old id gets no grace period: see
+// the rule "a login ends all earlier ids". With NOREUSE, the second of two duplicate logins gets
+// ErrNoSession, and its old id does not count as stolen.
+func (s *Session) rotateSession(ctx context.Context, l *login, newID string) error {
+	options := []any{"USER", l.user, l.options, optional{"NOREUSE"}}
+	// A password change ends the user's other devices, and then logs in again. If that form is sent
+	// twice, the duplicate's revocation may follow this request's, and AUTHAGE would refuse this
+	// login. It is not needed then: a revocation from elsewhere would end the session itself.
+	_, hasRevokedOthers := s.revokedAt[s.user]
+	if !hasRevokedOthers {
+		options = append(options, s.authAgeOption(l.user))
+	}
+	private := Fields{
+		lifetimeField:     l.lifetimeChanges[lifetimeField],
+		pythonMaxAgeField: "", // These two describe the previous login.
+		pythonExpiryField: "",
+	}
+	return s.replaceID(ctx, newID, private, options...)
+}
+
+// joinDuplicate continues in the session that a duplicate login has just stored under derivedID.
+// It returns ErrNoSession if there is none.
+func (s *Session) joinDuplicate(ctx context.Context, user, derivedID string) error {
+	m := s.manager
+	found, err := m.peek(ctx, derivedID)
 	if err != nil {
 		return err
 	}
-	s.user = l.user
-	return s.outlastCookie(ctx, l.idle)
-}
-
-// join continues in the session that a twin has just logged in, if that still has the twins' id.
-func (s *Session) join(ctx context.Context, user, id string) error {
-	twin, err := s.m.peek(ctx, id)
-	if twin.user != user {
-		return cmp.Or(err, ErrNoSession)
-	} else if isReplaced, err := s.wasReplaced(ctx); !isReplaced {
-		return cmp.Or(err, ErrNoSession)
+	duplicate := found.session
+	if duplicate.user != user {
+		return ErrNoSession
 	}
-	if twin.version = max(s.version, 1); s.handleOf(user) != twin.handle {
-		// A revocation may have come between this request's start and the twin's login. A PUT checks that.
-		if _, err := s.m.call(ctx, "SESSION.PUT", s.m.namespace, id, user, "XX", s.loginAge(user)); err != nil {
-			return err
-		}
-	}
-	s.stored = twin.stored
-	return s.issued(id, nil)
-}
-
-// restart logs in with a new session, because the request's own cannot be continued.
-func (s *Session) restart(ctx context.Context, l login, terms []any) error {
-	previous, fields := s.stored, s.values()
-	if l.isReauth { // It must not undo a logout.
-		devices, err := s.m.devices(ctx, s.user, s.handle)
-		if !slices.ContainsFunc(devices, func(each Device) bool { return each.Current }) {
-			return cmp.Or(err, ErrNoSession)
-		}
-	}
-	if s.user != "" { // Its values move only if the id was just renewed, so that they can miss no update.
-		latest, err := s.follow(ctx, newer{"SEEN", s.version})
-		for _, key := range list(latest["updated"]) {
-			fields.with(Fields{text(key): text(named(latest["fields"])[key])})
-		}
-		if err != nil || s.user != l.user {
-			fields = Fields{}.with(s.changes)
-		} else { // The renewed session would otherwise count toward the session limit.
-			_, err = s.m.retire(ctx, "SESSION.DESTROY", s.id, "FOLLOW")
-		}
-		if err != nil && !errors.Is(err, ErrNoSession) {
-			return err
-		}
-	}
-	id, data := placedID(l.user, rand.Text()+rand.Text()), fields.with(l.cookie).options()
-	_, err := s.m.call(ctx, "SESSION.PUT", s.m.namespace, id, l.user, "NX", terms, s.loginAge(l.user), data)
-	if s.issued(id, err) != nil {
+	// Only a late request is a duplicate. A login that brings a copy of the old cookie long
+	// afterwards computes the same id, but must get a session of its own.
+	isLate, err := s.cookieWasReplaced(ctx)
+	if err != nil {
 		return err
 	}
-	s.stored, s.changes = stored{id: id, user: l.user, version: 1, fields: fields}, Fields{}
-	if previous.user != "" && previous.user != l.user {
-		_, err = s.m.retire(ctx, "SESSION.DESTROY", previous.id, "FOLLOW")
+	if !isLate {
+		return ErrNoSession
 	}
+
+	if s.handleOf(user) != duplicate.handle {
+		// This request may have checked the old password before a revocation, and the duplicate the
+		// new one after it. This PUT writes no data, but the server checks its AUTHAGE.
+		_, err := m.call(ctx, "SESSION.PUT", m.namespace, derivedID, user, "XX", s.authAgeOption(user))
+		if err != nil {
+			return err
+		}
+	}
+	// The unsaved changes rest on this request's own read, so SEEN must still name that version.
+	duplicate.version = max(s.version, 1)
+	s.storedSession = duplicate
+	s.adoptID(derivedID)
+	return nil
+}
+
+// previousKind tells what session a request has when its login must begin a new one.
+type previousKind int
+
+const (
+	previousAnonymous previousKind = iota // none, or one without a user
+	previousEnded                         // this user's, but it has ended since the request read it
+	previousRenewed                       // this user's, but another request has renewed its id
+	previousOtherUser                     // another user's
+)
+
+// startNewSession stores the login in a new session, because the request's own cannot be continued.
+func (s *Session) startNewSession(ctx context.Context, l *login) error {
+	if l.isReauth {
+		if err := s.checkStillLoggedIn(ctx); err != nil {
+			return err
+		}
+	}
+	kind, latest, err := s.classifyPrevious(ctx, l.user)
+	if err != nil {
+		return err
+	}
+	switch kind {
+	case previousAnonymous:
+		return s.putLogin(ctx, l, s.values())
+	case previousRenewed:
+		return s.replaceRenewedSession(ctx, l, latest)
+	case previousOtherUser:
+		return s.replaceOtherUser(ctx, l)
+	default:
+		invariant(kind == previousEnded, "each kind of previous session has a case")
+		// The values that the request has read may have missed an UpdateAllDevices, so only its own
+		// changes move. See the rule "an update of all sessions stays".
+		return s.putLogin(ctx, l, s.changes)
+	}
+}
+
+// checkStillLoggedIn returns ErrNoSession if the request's device has been logged out. Reauth has
+// checked only a second factor, so it must not undo that with a new session.
+func (s *Session) checkStillLoggedIn(ctx context.Context) error {
+	devices, err := s.manager.listDevices(ctx, s.user)
+	if err != nil {
+		return err
+	}
+	isOwn := func(device Device) bool { return device.Handle == s.handle }
+	if !slices.ContainsFunc(devices, isOwn) {
+		return ErrNoSession
+	}
+	return nil
+}
+
+// classifyPrevious finds out what has become of the request's session. For previousRenewed, it also
+// returns the server's latest description of it.
+func (s *Session) classifyPrevious(ctx context.Context, user string) (previousKind, map[any]any, error) {
+	if s.user == "" {
+		return previousAnonymous, nil, nil
+	}
+	latest, err := s.followLogin(ctx, optional{"SEEN", s.version})
+	hasEnded := errors.Is(err, ErrNoSession)
+	switch {
+	case err != nil && !hasEnded:
+		return 0, nil, err
+	case s.user != user:
+		return previousOtherUser, nil, nil
+	case hasEnded:
+		return previousEnded, nil, nil
+	default:
+		return previousRenewed, latest, nil
+	}
+}
+
+// replaceRenewedSession logs in a request whose id another request has renewed. The new session gets
+// the values that this request knows, but not what the renewal has stored. See the rule "a
+// superseded request can finish".
+func (s *Session) replaceRenewedSession(ctx context.Context, l *login, latest map[any]any) error {
+	values := s.values()
+	applyConcurrentChanges(values, latest)
+	// The renewed session ends first, because it would count toward the user's session limit.
+	err := s.endPreviousSession(ctx, s.id)
+	if err != nil && !errors.Is(err, ErrNoSession) {
+		return err
+	}
+	return s.putLogin(ctx, l, values)
+}
+
+// applyConcurrentChanges gives values what UpdateAllDevices has changed since the request read
+// them. latest is the reply to SESSION.GET with SEEN.
+func applyConcurrentChanges(values Fields, latest map[any]any) {
+	latestFields := asMap(latest["fields"])
+	updates := Fields{}
+	for _, key := range asList(latest["updated"]) {
+		updates[asString(key)] = asString(latestFields[key])
+	}
+	values.apply(updates)
+}
+
+// replaceOtherUser logs in with only the request's own changes. The other user's session ends last,
+// so that a refused login leaves it as it is.
+func (s *Session) replaceOtherUser(ctx context.Context, l *login) error {
+	previousID := s.id
+	if err := s.putLogin(ctx, l, s.changes); err != nil {
+		return err
+	}
+	return s.endPreviousSession(ctx, previousID)
+}
+
+// endPreviousSession ends the session that the request had before its login.
+func (s *Session) endPreviousSession(ctx context.Context, id string) error {
+	_, err := s.manager.destroy(ctx, id)
 	return err
 }
 
-// outlastCookie learns a new login's handle, and extends its absolute timeout if the cookie lasts longer.
-func (s *Session) outlastCookie(ctx context.Context, idle int64) error {
-	for isExtended := false; ; isExtended = true {
-		times, err := s.follow(ctx, "NODATA")
-		if s.handle = text(times["handle"]); err != nil || number(times["deadline"])-number(times["seen"]) > (idle-1)*1000 {
-			return err
-		} else if isExtended {
-			s.m.presetWarning.Do(func() { slog.Warn("cloakroom: a preset ends sessions before their cookies") })
-			return nil
-		} else if _, err = s.write(ctx, "SESSION.SET", nil, "ABS", idle); err != nil {
-			return err
-		}
+// putLogin creates the login's session under a random id, with a copy of values. With NX, a
+// repetition after a lost reply leaves the session of the first attempt as it is.
+func (s *Session) putLogin(ctx context.Context, l *login, values Fields) error {
+	m := s.manager
+	id := randomID(l.user)
+	fields := values.with(l.lifetimeChanges)
+	_, err := m.call(ctx, "SESSION.PUT", m.namespace, id, l.user, "NX", l.options,
+		s.authAgeOption(l.user), fields.options())
+	if err != nil {
+		s.keepUnconfirmedID(id, err)
+		return err
 	}
+	s.storedSession = storedSession{user: l.user, version: 1, fields: fields}
+	s.changes = Fields{}
+	s.adoptID(id)
+	return nil
 }

@@ -23,7 +23,7 @@ func TestValuesAreTyped(t *testing.T) {
 	type cart struct{ Items []string }
 	site := start(t, cloakroom.Options{})
 	cookie := site.login(map[string]any{"cart": cart{[]string{"tea"}}, "id": int64(1<<63 - 1), "flash": "hi"})
-	site.visit(cookie, func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+	site.request(cookie, func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
 		equal(t, fmt.Sprint(cloakroom.Get[cart](s, "cart")), "{[tea]} true")
 		equal(t, fmt.Sprint(cloakroom.Get[int64](s, "id")), "9223372036854775807 true")
 		equal(t, fmt.Sprint(cloakroom.Get[int](s, "cart")), "0 false")
@@ -40,7 +40,7 @@ func TestGoroutinesShareASessionAndRequestsLoseNoChange(t *testing.T) {
 	var requests sync.WaitGroup
 	for i := range 4 {
 		requests.Go(func() {
-			site.visit(cookie, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+			site.request(cookie, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
 				var helpers sync.WaitGroup
 				for j := range 4 {
 					helpers.Go(func() {
@@ -54,7 +54,7 @@ func TestGoroutinesShareASessionAndRequestsLoseNoChange(t *testing.T) {
 		})
 	}
 	requests.Wait()
-	site.visit(cookie, func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+	site.request(cookie, func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
 		equal(t, fmt.Sprint(cloakroom.Get[int](s, "count")), "16 true")
 		equal(t, len(s.Keys()), 17)
 	})
@@ -68,7 +68,7 @@ func TestRefusalsMatchTheirErrors(t *testing.T) {
 		site := start(t, cloakroom.Options{})
 		site.login(nil)
 		site.do(command...)
-		site.visit(nil, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+		site.request(nil, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
 			equal(t, []any{errors.Is(s.Login(ctx, "ana"), want), s.User()}, []any{true, ""})
 		})
 	}
@@ -78,7 +78,7 @@ func TestEndedSessionStaysEnded(t *testing.T) {
 	site := start(t, cloakroom.Options{})
 	cookie := site.login(nil)
 	site.do("SESSION.POLICY", "shop", "SET", "history", 60)
-	response := site.visit(cookie, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+	response := site.request(cookie, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
 		site.EndAllDevices(context.Background(), "ana")
 		s.Set("cart", 1)
 		for _, call := range []func(context.Context) error{s.Save, s.Renew, s.Reauth} {
@@ -98,10 +98,10 @@ func TestCookieIsExtendedButNotInASharedResponse(t *testing.T) {
 	shared := func(_ context.Context, _ *cloakroom.Session, w http.ResponseWriter) {
 		w.Header().Set("Cache-Control", "public, s-maxage=60, max-age=5")
 	}
-	equal(t, site.visit(cookie, shared).Header.Get("Set-Cookie"), "")
-	equal(t, site.visit(cookie, read).Header.Get("Set-Cookie"), cookie.Raw)
-	equal(t, site.visit(cookie, read).Header.Get("Set-Cookie"), "")
-	renewed := site.visit(cookie, func(ctx context.Context, s *cloakroom.Session, w http.ResponseWriter) {
+	equal(t, site.request(cookie, shared).Header.Get("Set-Cookie"), "")
+	equal(t, site.request(cookie, read).Header.Get("Set-Cookie"), cookie.Raw)
+	equal(t, site.request(cookie, read).Header.Get("Set-Cookie"), "")
+	renewed := site.request(cookie, func(ctx context.Context, s *cloakroom.Session, w http.ResponseWriter) {
 		shared(ctx, s, w)
 		w.Header().Set("CDN-Cache-Control", "max-age=60")
 		s.Renew(ctx)
@@ -116,7 +116,7 @@ func TestOnlyARememberedLoginOutlastsTheBrowser(t *testing.T) {
 	site := start(t, cloakroom.Options{EndsWithBrowser: true})
 	cookie := site.login(nil)
 	equal(t, cookie.MaxAge, 0)
-	equal(t, site.visit(cookie, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+	equal(t, site.request(cookie, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
 		equal(t, errors.Join(s.LoginFor(ctx, "ana", time.Hour), s.Reauth(ctx), s.Renew(ctx)), nil)
 	}).Cookies()[0].MaxAge, 3600)
 }
@@ -124,13 +124,13 @@ func TestOnlyARememberedLoginOutlastsTheBrowser(t *testing.T) {
 func TestStreamSavesLateChangesButGetsNoNewID(t *testing.T) {
 	site := start(t, cloakroom.Options{})
 	cookie := site.login(nil)
-	site.visit(cookie, func(ctx context.Context, s *cloakroom.Session, w http.ResponseWriter) {
+	site.request(cookie, func(ctx context.Context, s *cloakroom.Session, w http.ResponseWriter) {
 		equal(t, http.NewResponseController(w).Flush(), nil)
 		equal(t, []error{s.Set("late", 1), s.Login(ctx, "bob"), s.Renew(ctx)},
 			[]error{nil, cloakroom.ErrNoCookie, cloakroom.ErrNoCookie})
 	})
 	equal(t, site.sees(cookie), []string{"ana", "late"})
-	site.visit(nil, func(_ context.Context, s *cloakroom.Session, w http.ResponseWriter) {
+	site.request(nil, func(_ context.Context, s *cloakroom.Session, w http.ResponseWriter) {
 		io.WriteString(w, "page")
 		equal(t, s.Set("late", 1), cloakroom.ErrNoCookie)
 	})
@@ -139,7 +139,7 @@ func TestStreamSavesLateChangesButGetsNoNewID(t *testing.T) {
 func TestFailedSaveReplacesThePage(t *testing.T) {
 	site := start(t, cloakroom.Options{})
 	site.do("SESSION.POLICY", "shop", "SET", "max-bytes", 200)
-	response := site.visit(site.login(nil), func(_ context.Context, s *cloakroom.Session, w http.ResponseWriter) {
+	response := site.request(site.login(nil), func(_ context.Context, s *cloakroom.Session, w http.ResponseWriter) {
 		s.Set("large", make([]byte, 200))
 		w.Header().Set("Cache-Control", "public")
 		io.WriteString(w, "saved")
@@ -245,16 +245,16 @@ func TestChangingTheSecretLogsNobodyOut(t *testing.T) {
 	logIn := func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
 		equal(t, s.Login(ctx, "ana"), nil)
 	}
-	visitor := site.visit(nil, func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+	anonymous := site.request(nil, func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
 		s.Set("cart", 1)
 	}).Cookies()[0]
-	cookie := site.visit(visitor, logIn).Cookies()[0]
+	cookie := site.request(anonymous, logIn).Cookies()[0]
 	for _, secret := range []string{"new", ""} {
 		site.Manager = cloakroom.New(site.server.Client, cloakroom.Options{Namespace: "shop", Secret: []byte(secret)})
-		repeated := site.visit(visitor, logIn).Cookies()[0] // The same form reaches a worker with this secret.
+		repeated := site.request(anonymous, logIn).Cookies()[0] // The same form reaches a worker with this secret.
 		equal(t, site.sees(repeated)[0], "ana")
 		equal(t, site.sees(cookie), []string{"ana", "cart"})
-		cookie = site.visit(cookie, logIn).Cookies()[0]
+		cookie = site.request(cookie, logIn).Cookies()[0]
 		equal(t, site.sees(cookie), []string{"ana", "cart"})
 	}
 }

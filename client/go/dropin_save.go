@@ -1,0 +1,231 @@
+package cloakroom
+
+// How a drop-in store saves.
+//
+// Another request may have logged the session out since this one read it. By the rule "what has
+// ended stays ended", the save is then dropped without an error. Under the same id, IFHANDLE sees to
+// that: see sendSave. Under a new id, as after a renewal, undoesLogout does.
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+)
+
+// pendingSave is a save that has yet to be sent.
+type pendingSave struct {
+	id      string
+	ttl     time.Duration
+	fields  Fields        // all that the library wants the session to have
+	user    string        // who is logged in after the save, or ""
+	base    *knownSession // the session as the request knows it, or nil if the id is new to it
+	changes Fields        // what the command sets and deletes
+}
+
+// saveKind tells what a save does to its session.
+type saveKind int
+
+const (
+	saveCreate   saveKind = iota // the id is new: a first save, or the second half of a renewal or login
+	saveMerge                    // the user stays the same, or the session stays anonymous
+	saveLogin                    // an anonymous session gets a user
+	saveEndLogin                 // the user logs out, or another takes her place
+)
+
+// save decides what kind of save the library has asked for, and sends it.
+func (r *dropInRequest[K]) save(ctx context.Context, id string, fields Fields, ttl time.Duration) error {
+	d := r.store
+	fields = r.restoreLongID(fields)
+	user, err := d.UserOf(fields)
+	if err != nil {
+		return err
+	}
+	save := &pendingSave{id: id, ttl: ttl, fields: fields, user: user, base: r.findID(id)}
+	if save.base != nil {
+		save.changes = d.diff(save.base.fields, fields)
+	}
+
+	switch d.classifySave(save) {
+	case saveCreate:
+		return r.create(ctx, save)
+	case saveLogin:
+		return r.logIn(ctx, save)
+	case saveEndLogin:
+		return r.endLogin(ctx, save)
+	default:
+		return r.merge(ctx, save)
+	}
+}
+
+// classifySave sends no command.
+func (d *DropIn[K]) classifySave(save *pendingSave) saveKind {
+	switch {
+	case save.base == nil:
+		return saveCreate
+	case !d.changesUser(save):
+		return saveMerge
+	case save.base.user == "":
+		return saveLogin
+	default:
+		return saveEndLogin
+	}
+}
+
+// changesUser reports whether the request has given UserKey a value that names another user, or
+// none. A stored user that differs from an untouched value is left as it is.
+func (d *DropIn[K]) changesUser(save *pendingSave) bool {
+	if save.user == save.base.user {
+		return false
+	}
+	key := d.options.UserKey
+	if _, isChanged := save.changes[key]; isChanged {
+		return true
+	}
+	// Two long ids can decode to the same float64, and diff then sees no change.
+	return save.base.user != "" && longIDOf(save.fields[key]) != ""
+}
+
+// merge sends only the changed fields: see the rule "saves merge". With SEEN, the server skips those
+// that UpdateAllDevices has set since the request's read: see the rule "an update of all sessions
+// stays".
+func (r *dropInRequest[K]) merge(ctx context.Context, save *pendingSave) error {
+	save.user = save.base.user
+	return r.sendSave(ctx, save, optional{"SEEN", max(save.base.version, 1)})
+}
+
+// logIn gives an anonymous session its user, and merges the changed fields.
+func (r *dropInRequest[K]) logIn(ctx context.Context, save *pendingSave) error {
+	invariant(save.user != "", "a login has a user")
+	options := []any{r.userOption(save.user), r.authAgeOption(save.user)}
+	if save.base.version == createdVersion {
+		// The policy strict-login refuses a login that keeps its id, which somebody may have
+		// planted. No browser has had this id yet, and RESTART tells the server so.
+		options = append(options, "RESTART")
+	}
+	return r.sendSave(ctx, save, options...)
+}
+
+// endLogin removes or replaces the session's user. It replaces all fields too, because nothing that
+// other requests of the first user have stored may reach whoever uses the browser next.
+func (r *dropInRequest[K]) endLogin(ctx context.Context, save *pendingSave) error {
+	invariant(save.base.user != "" && save.base.user != save.user, "only a login can end")
+	if err := r.store.deleteOldKey(ctx, save.id); err != nil {
+		return err
+	}
+	save.changes = save.fields
+	return r.sendSave(ctx, save, r.userOption(save.user), r.authAgeOption(save.user), "REPLACE")
+}
+
+// create stores a session under an id that the request has not read. If the request has known other
+// sessions, the new one may be the library's copy of one of them.
+func (r *dropInRequest[K]) create(ctx context.Context, save *pendingSave) error {
+	d := r.store
+	fields := Fields{}
+	fields.apply(save.fields)
+	for _, previous := range r.sessions {
+		if err := d.refresh(ctx, previous); err != nil {
+			return err
+		}
+		if r.undoesLogout(save, previous) {
+			slog.Warn("cloakroom: a login was not saved, because the request's session had ended. See BeginLogin")
+			return nil
+		}
+		d.applyConcurrentChanges(fields, save, previous)
+	}
+
+	save.changes = d.diff(Fields{}, fields)
+	_, hasUserField := save.changes[d.options.UserKey]
+	if !hasUserField || save.user == "" {
+		save.user = ""
+		return r.sendSave(ctx, save, optional{"SEEN", 1})
+	}
+	return r.sendSave(ctx, save, r.userOption(save.user), r.authAgeOption(save.user))
+}
+
+// undoesLogout reports whether a new session would continue a login that something else has ended.
+//
+// A request reads Ana's session, and another one logs her out. The first request then renews the id,
+// so the library saves its copy of the values, with Ana in them, under a new id. The store cannot
+// tell that from a login after a password check, unless the application has called BeginLogin.
+func (r *dropInRequest[K]) undoesLogout(save *pendingSave, previous *knownSession) bool {
+	if !previous.endedElsewhere || r.hasBegunLogin {
+		return false
+	}
+	d := r.store
+	if d.options.UserKey != "" {
+		return previous.user != "" && save.user != ""
+	}
+	// Without UserKey, any key that both sessions have may hold the login.
+	for name := range previous.fields {
+		if name != d.library.OwnKey && save.fields[name] != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// applyConcurrentChanges brings the fields of a new session up to date, if they are a copy of the
+// same user's previous session. The request's own changes win over those of other requests, and
+// UpdateAllDevices wins over both.
+func (d *DropIn[K]) applyConcurrentChanges(fields Fields, save *pendingSave, previous *knownSession) {
+	if previous.user != save.user || previous.concurrentChanges == nil {
+		return
+	}
+	ownChanges := d.diff(previous.fields, save.fields)
+	fields.apply(previous.concurrentChanges)
+	fields.apply(ownChanges)
+	fields.apply(previous.updates)
+}
+
+// userOption returns the options of SESSION.SAVE that set the user, or for "" remove her.
+func (r *dropInRequest[K]) userOption(user string) []any {
+	if user == "" {
+		return []any{"LOGOUT"}
+	}
+	return []any{"USER", user, r.store.metaOption(r.httpRequest)}
+}
+
+// sendSave sends SESSION.SAVE with the changes, and remembers the result for the next save.
+//
+// If the reply is lost, [Store.call] repeats the command for 3 seconds, which is safe. If no reply
+// ever comes, the library gets the error and sets no cookie. A login may then be stored under an id
+// that the browser never learns, while its old id has been destroyed: the user must log in again.
+func (r *dropInRequest[K]) sendSave(ctx context.Context, save *pendingSave, options ...any) error {
+	d := r.store
+	var condition []any
+	if save.base != nil {
+		condition = []any{"IFHANDLE", save.base.handle}
+	}
+	reply, err := d.call(ctx, "SESSION.SAVE", d.namespace, save.id, "IDLE", seconds(save.ttl),
+		condition, options, save.changes.options())
+	if errors.Is(err, ErrRevoked) { // See the rule "a revocation refuses earlier logins".
+		slog.Warn("cloakroom: a login was not saved", "error", err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if reply == nil {
+		// The session that the request has read is gone, or has a new handle because its login has
+		// ended. Or a new id turns out to be another user's. The server has stored nothing, and the
+		// save is dropped.
+		return nil
+	}
+
+	handle := asString(asList(reply)[1])
+	if save.base == nil {
+		r.remember(storedSession{
+			id:      save.id,
+			user:    save.user,
+			handle:  handle,
+			version: createdVersion,
+			fields:  save.fields,
+		})
+		return nil
+	}
+	save.base.user = save.user
+	save.base.handle = handle
+	save.base.fields = save.fields
+	return nil
+}

@@ -1,0 +1,108 @@
+package cloakroom
+
+// How a drop-in store finds the user among a session's values.
+//
+// A JSON codec decodes each integer as a float64, which rounds an id of 16 or more digits, and could
+// make it another user's. The field of such a long id therefore also has its exact digits.
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"reflect"
+	"regexp"
+	"strings"
+)
+
+// UserOf returns who is logged in according to a session's fields, or "".
+func (d *DropIn[K]) UserOf(fields Fields) (string, error) {
+	key := d.options.UserKey
+	values, err := d.Join(Fields{key: fields[key]})
+	value := values[any(key).(K)]
+	if value == nil || key == "" {
+		return "", err
+	}
+	if d.options.UserID != nil {
+		return d.options.UserID(value), nil
+	}
+	if _, mayBeRounded := value.(float64); mayBeRounded {
+		if exact := longIDOf(fields[key]); exact != "" {
+			return exact, nil
+		}
+	}
+	return userID(value)
+}
+
+// userID converts a string or an integer to a user, and a zero value to "". An integer may arrive
+// from a JSON codec as a float64 or a json.Number. See the rule "the user is never guessed".
+func userID(value any) (string, error) {
+	v := reflect.ValueOf(value)
+	isZero := value == nil || v.IsZero() || value == json.Number("0")
+	switch {
+	case isZero:
+		return "", nil
+	case v.Kind() == reflect.String:
+		return v.String(), nil
+	case v.CanInt() || v.CanUint():
+		return fmt.Sprintf("%d", value), nil
+	case v.CanFloat() && math.Mod(v.Float(), 1) == 0:
+		return fmt.Sprintf("%.0f", v.Float()), nil
+	default:
+		return "", fmt.Errorf("cloakroom: the user must be a string or an integer, not a %T", value)
+	}
+}
+
+var longInteger = regexp.MustCompile(`^-?\d{16,}$`)
+
+// longID returns the LongID for a key and its value, or "" if they need none.
+func (d *DropIn[K]) longID(key string, value any) string {
+	if d.library.IsGob || key != d.options.UserKey {
+		return ""
+	}
+	if _, mayBeRounded := value.(float64); mayBeRounded {
+		return ""
+	}
+	user, _ := userID(value)
+	if !longInteger.MatchString(user) {
+		return ""
+	}
+	return user
+}
+
+// longIDOf returns the LongID in a field, or "".
+func longIDOf(field string) string {
+	if !strings.Contains(field, `"id":`) {
+		return ""
+	}
+	var wrapper serialized
+	if err := json.Unmarshal([]byte(field), &wrapper); err != nil {
+		return ""
+	}
+	return wrapper.LongID
+}
+
+// restoreLongID returns the fields of a save with the exact user.
+//
+// The request has read a long id, the codec has rounded it, and the library now saves the rounded
+// value. If that is still the value that was read, the field that was read takes its place.
+func (r *dropInRequest[K]) restoreLongID(fields Fields) Fields {
+	d := r.store
+	key := d.options.UserKey
+	if d.library.IsGob || longIDOf(fields[key]) != "" {
+		return fields
+	}
+	for _, session := range r.sessions {
+		read := session.fields[key]
+		if longIDOf(read) == "" {
+			continue
+		}
+		changes := d.diff(Fields{key: read}, Fields{key: fields[key]})
+		if len(changes) == 0 {
+			restored := maps.Clone(fields)
+			restored[key] = read
+			return restored
+		}
+	}
+	return fields
+}

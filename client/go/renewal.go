@@ -1,0 +1,77 @@
+package cloakroom
+
+// Renewals, and the steps with which both they and logins give a session a new id.
+
+import (
+	"context"
+	"errors"
+)
+
+// Renew replaces the id, unless another request just has. Running requests can still save under a
+// user's old id for 10 seconds, but new ones get no session. Grant a privilege with Reauth instead.
+func (s *Session) Renew(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.id == "" {
+		return nil
+	}
+	if s.headersSent {
+		return ErrNoCookie
+	}
+	private := s.manager.lifetimeChanges(s.lifetime())
+	if s.user == "" {
+		// An anonymous session stays in its slot, and its old id ends at once.
+		return s.replaceID(ctx, randomID(s.id), private, "GRACE", 0)
+	}
+
+	private[replacedField] = addReplacedID(s.fields[replacedField], s.id)
+	err := s.replaceID(ctx, randomID(s.user), private, "GRACE", gracePeriod.Milliseconds())
+	if !errors.Is(err, ErrNoSession) {
+		return err
+	}
+	// Either the login has ended, which is an error, or another request has renewed the id first.
+	// In that case, this request keeps the old id, saves under it, and sends no cookie.
+	// See the rule "a superseded request can finish".
+	_, err = s.followLogin(ctx, "NODATA")
+	return err
+}
+
+// replaceID moves the session to newID. The same SESSION.ROTATE stores the unsaved changes and the
+// given changes to private fields, so the old id never sees them.
+func (s *Session) replaceID(ctx context.Context, newID string, private Fields, options ...any) error {
+	invariant(!s.headersSent, "a new id needs a cookie")
+	if err := s.manager.deleteOldKey(ctx, s.id); err != nil {
+		return err
+	}
+	if s.fields[newestField] != "" {
+		private[newestField] = tagOf(newID) // Node would otherwise take the new id for an old one.
+	}
+	if _, err := s.write(ctx, "SESSION.ROTATE", private, "TO", newID, options); err != nil {
+		s.keepUnconfirmedID(newID, err)
+		return err
+	}
+	s.adoptID(newID)
+	return nil
+}
+
+// adoptID continues the request under a new id that the server has confirmed.
+func (s *Session) adoptID(id string) {
+	s.id = id
+	s.unconfirmedID = ""
+	s.cookieWasRefused = false
+	s.mustSendCookie = true
+}
+
+// keepUnconfirmedID handles the error of a command that was to store a new id.
+//
+// Unless the server has refused the command, it may have stored the id and lost only its reply. The
+// old id has then ended, and a browser that has no other would be logged out. So the request goes on
+// under the old id, but its response sets a cookie with both. The next request finds out which one
+// is valid, in [Session.load]. See the rule "a lost reply logs nobody out".
+func (s *Session) keepUnconfirmedID(id string, err error) {
+	if isRefusal(err) {
+		return
+	}
+	s.unconfirmedID = id
+	s.mustSendCookie = true
+}
