@@ -16,7 +16,7 @@ import (
 	"github.com/gorilla/sessions"
 )
 
-type visit struct {
+type openSession struct {
 	*sessions.Session
 	r *http.Request
 }
@@ -26,17 +26,17 @@ func start(t *testing.T) (*gorillastore.Store, *cloakroomtest.Server) {
 	return gorillastore.New(server.Client, gorillastore.Options{Namespace: "shop", UserKey: "user"}, []byte("key")), server
 }
 
-func open(store *gorillastore.Store, cookie string) visit {
+func open(store *gorillastore.Store, cookie string) openSession {
 	r := httptest.NewRequest("GET", "/", nil)
 	r.Header.Set("Cookie", cookie)
 	session, _ := store.Get(r, "session")
-	return visit{session, r}
+	return openSession{session, r}
 }
 
-func (v visit) with(r *http.Request) visit { return visit{v.Session, r} }
+func (v openSession) with(r *http.Request) openSession { return openSession{v.Session, r} }
 
 // save returns the new cookie, or "" after an error.
-func (v visit) save(key, value any) string {
+func (v openSession) save(key, value any) string {
 	w := httptest.NewRecorder()
 	if v.Values[key] = value; v.Save(v.r, w) != nil {
 		return ""
@@ -94,7 +94,7 @@ func TestStoreKeepsNoSessionAlive(t *testing.T) {
 
 func TestSessionThatTheApplicationHasMadeIsSaved(t *testing.T) {
 	store, _ := start(t)
-	v := visit{sessions.NewSession(store, "session"), httptest.NewRequest("GET", "/", nil)}
+	v := openSession{sessions.NewSession(store, "session"), httptest.NewRequest("GET", "/", nil)}
 	v.Options.MaxAge = 60
 	if open(store, v.save("user", "ana")).Values["user"] != "ana" {
 		t.Error("the login is lost")
@@ -242,7 +242,7 @@ func TestMaxAgeZeroReportsALoginOverAnother(t *testing.T) {
 	other := open(store, open(store, "").save("user", "ana"))
 	renewed := open(store, open(store, "").save("user", "bob"))
 	store.Renew(renewed.r, renewed.Session)
-	for _, v := range []visit{other, renewed} {
+	for _, v := range []openSession{other, renewed} {
 		v.Options.MaxAge = 0
 		if v.save("user", "bob") != "" {
 			t.Error("the login is dropped without an error")
