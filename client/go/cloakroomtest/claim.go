@@ -50,21 +50,28 @@ func claimAny(t testing.TB, urls []string) *redis.Client {
 	}
 }
 
-// claim returns false if the server is in use. Tests that claim it at the same moment may both withdraw.
-func claim(t testing.TB, client *redis.Client) (isClaimed bool, err error) {
+// claim reserves a server until the test ends, and empties it. It returns false if the server is in use.
+func claim(t testing.TB, client *redis.Client) (bool, error) {
 	ctx := context.Background()
 	conn := client.Conn()
 	release := func() {
 		conn.ClientSetName(ctx, "") // The server may be slow to notice a closed connection.
 		conn.Close()
 	}
-	defer func() {
-		if isClaimed {
-			t.Cleanup(release)
-		} else {
-			release()
-		}
-	}()
+	isClaimed, err := reserveAndReset(ctx, conn)
+	if !isClaimed {
+		release()
+		return false, err
+	}
+	t.Cleanup(release)
+	return true, nil
+}
+
+// reserveAndReset names the connection, and empties the server if no other has that name.
+//
+// Two tests may both find the server free, and both name their connections. At least the later one
+// then counts two workers and withdraws. If both do, claimAny tries again after a random pause.
+func reserveAndReset(ctx context.Context, conn *redis.Conn) (bool, error) {
 	info, err := conn.Info(ctx, "server").Result()
 	if err != nil {
 		return false, err
@@ -72,18 +79,30 @@ func claim(t testing.TB, client *redis.Client) (isClaimed bool, err error) {
 	if !strings.Contains(info, "\ntest_mode:1") {
 		return false, errors.New("it is not in test mode, so tests do not empty it. Start cloakroom-server with --test-mode yes")
 	}
+
 	// A named connection would disturb the worker that has the server, so look first.
-	if count, err := countWorkers(ctx, conn); err != nil || count > 0 {
+	workers, err := countWorkers(ctx, conn)
+	if err != nil {
 		return false, err
+	}
+	if workers > 0 {
+		return false, nil
 	}
 	if err := conn.ClientSetName(ctx, workerName).Err(); err != nil {
 		return false, err
 	}
-	if count, err := countWorkers(ctx, conn); err != nil || count > 1 {
+	workers, err = countWorkers(ctx, conn)
+	if err != nil {
 		return false, err
 	}
-	err = conn.Do(ctx, "TEST.RESET").Err()
-	return err == nil, err
+	if workers > 1 {
+		return false, nil
+	}
+
+	if err := conn.Do(ctx, "TEST.RESET").Err(); err != nil {
+		return false, err
+	}
+	return true, nil
 }
 
 func countWorkers(ctx context.Context, conn *redis.Conn) (int, error) {

@@ -24,14 +24,14 @@ func listServers(t *testing.T, count int) (servers []*cloakroomtest.Server) {
 	return servers
 }
 
-// impatient is a test that does not wait for a server, and only notes its failure.
+// impatient is a test that does not wait for a server, and only records its failure.
 type impatient struct {
 	testing.TB
 	failure chan string
 }
 
-func (i impatient) Fatal(words ...any)                 { i.failure <- fmt.Sprint(words...); runtime.Goexit() }
-func (i impatient) Fatalf(format string, words ...any) { i.Fatal(fmt.Sprintf(format, words...)) }
+func (i impatient) Fatal(args ...any)                 { i.failure <- fmt.Sprint(args...); runtime.Goexit() }
+func (i impatient) Fatalf(format string, args ...any) { i.Fatal(fmt.Sprintf(format, args...)) }
 
 func (impatient) Context() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())

@@ -26,32 +26,60 @@ type Server struct {
 	ahead  atomic.Int64
 }
 
-// Start returns an empty server for the rest of the test. If CLOAKROOM_TEST_URLS lists servers in test mode, it
-// waits up to 15 seconds for a free one. Otherwise it runs the program in CLOAKROOM_SERVER, or cloakroom-server.
+// Start returns an empty server for the rest of the test. If CLOAKROOM_TEST_URLS lists servers in
+// test mode, it waits up to 15 seconds for a free one. Otherwise it runs the program in
+// CLOAKROOM_SERVER, or cloakroom-server.
 func Start(t testing.TB) *Server {
 	t.Helper()
 	urls := strings.Fields(strings.ReplaceAll(os.Getenv("CLOAKROOM_TEST_URLS"), ",", " "))
 	if len(urls) > 0 {
 		return &Server{Client: claimAny(t, urls), t: t}
 	}
-	server := exec.Command(cmp.Or(os.Getenv("CLOAKROOM_SERVER"), "cloakroom-server"),
-		"--test-mode", "yes", "--port", "0", "--parent-pid", strconv.Itoa(os.Getpid()))
-	output, err := server.StdoutPipe()
-	server.Stderr = server.Stdout
-	if err = cmp.Or(err, server.Start()); err != nil {
+	output, err := startProcess(t)
+	if err != nil {
 		t.Fatalf("install cloakroom-server, or set CLOAKROOM_SERVER or CLOAKROOM_TEST_URLS: %v", err)
 	}
-	t.Cleanup(func() { server.Process.Kill(); server.Wait() })
-	for lines := bufio.NewScanner(output); lines.Scan(); t.Log(lines.Text()) {
-		if _, port, ok := strings.Cut(lines.Text(), "Ready to accept connections on port "); ok {
-			go io.Copy(io.Discard, output)
-			s := &Server{Client: redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port}), t: t}
-			t.Cleanup(func() { s.Client.Close() })
-			return s
+	port := waitForPort(t, output)
+	go io.Copy(io.Discard, output) // A full pipe would block the server.
+
+	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port})
+	t.Cleanup(func() { client.Close() })
+	return &Server{Client: client, t: t}
+}
+
+// startProcess runs a server on a free port until the test ends, and returns its output.
+func startProcess(t testing.TB) (io.Reader, error) {
+	program := cmp.Or(os.Getenv("CLOAKROOM_SERVER"), "cloakroom-server")
+	server := exec.Command(program,
+		"--test-mode", "yes", "--port", "0", "--parent-pid", strconv.Itoa(os.Getpid()))
+	output, err := server.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	server.Stderr = server.Stdout
+	if err := server.Start(); err != nil {
+		return nil, err
+	}
+	t.Cleanup(func() {
+		server.Process.Kill()
+		server.Wait()
+	})
+	return output, nil
+}
+
+// waitForPort logs a server's output until it is ready, and returns its port.
+func waitForPort(t testing.TB, output io.Reader) string {
+	t.Helper()
+	lines := bufio.NewScanner(output)
+	for lines.Scan() {
+		_, port, isReady := strings.Cut(lines.Text(), "Ready to accept connections on port ")
+		if isReady {
+			return port
 		}
+		t.Log(lines.Text())
 	}
 	t.Fatal("cloakroom-server has ended")
-	return nil
+	return ""
 }
 
 // Advance makes all sessions older.
@@ -67,16 +95,21 @@ func (s *Server) Now() time.Time { return time.Now().Add(time.Duration(s.ahead.L
 
 // Login logs a user in on a new device, without the application's login page, and returns the cookie.
 func Login(t testing.TB, sessions *cloakroom.Manager, user string, values map[string]any) *http.Cookie {
-	response := httptest.NewRecorder()
-	sessions.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	loginPage := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		s := cloakroom.From(r.Context())
-		err := s.Login(r.Context(), user)
-		for key, value := range values {
-			err = cmp.Or(err, s.Set(key, value))
-		}
-		if err = cmp.Or(err, s.Save(r.Context())); err != nil {
+		if err := s.Login(r.Context(), user); err != nil {
 			t.Fatal(err)
 		}
-	})).ServeHTTP(response, httptest.NewRequest("POST", "/", nil))
+		for key, value := range values {
+			if err := s.Set(key, value); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := s.Save(r.Context()); err != nil {
+			t.Fatal(err)
+		}
+	})
+	response := httptest.NewRecorder()
+	sessions.Handler(loginPage).ServeHTTP(response, httptest.NewRequest("POST", "/", nil))
 	return response.Result().Cookies()[0]
 }
