@@ -4,6 +4,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"os"
 	"slices"
@@ -24,7 +25,7 @@ func falseNow() time.Time {
 func usualAccounts() http.Handler {
 	manager, middleware, _ := newSCS()
 	return middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s := scsSession{manager, r.Context()}
+		s := scsSession{SessionManager: manager, ctx: r.Context()}
 		accountPage(w, r, s, nil, func() {
 			if r.URL.Path == "/login" {
 				s.set("remember", r.FormValue("remember") != "")
@@ -42,15 +43,22 @@ func accountsSite() http.Handler {
 	if !isOurs {
 		return usualAccounts()
 	}
-	sessions := cloakroom.New(connect(), cloakroom.Options{Namespace: namespace,
-		Lifetime: shortLifetime, Secret: secret, Now: falseNow, ErrorFunc: fail})
+	sessions := cloakroom.New(connect(), cloakroom.Options{
+		Namespace: namespace,
+		Lifetime:  shortLifetime,
+		Secret:    secret,
+		Now:       falseNow,
+		ErrorFunc: fail,
+	})
 	return sessions.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		accountPage(w, r, managedOf(r), sessions.Store, func() {})
 	}))
 }
 
 func accountPage(w http.ResponseWriter, r *http.Request, s session, devices *cloakroom.Store, finish func()) {
-	name, now, path := r.FormValue("username"), number(r.Header.Get("X-Time")), r.URL.Path
+	name := r.FormValue("username")
+	now := number(r.Header.Get("X-Time"))
+	path := r.URL.Path
 	if path == "/signup" || path == "/update" {
 		var err error
 		if path == "/update" {
@@ -59,7 +67,8 @@ func accountPage(w http.ResponseWriter, r *http.Request, s session, devices *clo
 		respond(w, r, map[string]any{"user": name}, err)
 		return
 	}
-	if !slices.Contains([]string{"/view", "/save", "/login", "/reset", "/logout"}, path) && s.user() == "" {
+	isPublic := slices.Contains([]string{"/view", "/save", "/login", "/reset", "/logout"}, path)
+	if !isPublic && s.user() == "" {
 		s.set("returnTo", path)
 		finish()
 		w.WriteHeader(http.StatusUnauthorized)
@@ -71,34 +80,61 @@ func accountPage(w http.ResponseWriter, r *http.Request, s session, devices *clo
 	respond(w, r, map[string]any{"user": nullable(s.user()), "factor": s.get("factor"), "profile": s.get("profile")}, err)
 }
 
-func act(r *http.Request, s session, devices *cloakroom.Store, now int) (err error) {
-	ctx, path := r.Context(), r.URL.Path
-	switch path {
+func act(r *http.Request, s session, devices *cloakroom.Store, now int) error {
+	ctx := r.Context()
+	switch r.URL.Path {
 	case "/save":
 		profile, _ := s.get("profile").(map[string]any)
 		return s.set("profile", map[string]any{"since": cmp.Or(profile["since"], any(now)), "seen": now})
 	case "/login", "/reset":
-		if path == "/reset" && isOurs {
-			devices.BeginLogin(ctx)
-		}
-		return s.login(r.FormValue("username"), map[string]time.Duration{"on": lifetime}[r.FormValue("remember")])
+		return logInToAccount(r, s, devices)
 	case "/logout":
 		return s.logout()
 	case "/renew":
 		return s.renew()
-	case "/factor", "/password":
-		if isOurs {
-			err = cloakroom.From(ctx).Reauth(ctx)
-		} else {
-			err = s.renew()
+	case "/factor":
+		if err := reauth(s); err != nil {
+			return err
 		}
+		return s.set("factor", true)
+	case "/password":
+		if err := reauth(s); err != nil {
+			return err
+		}
+		return endDevices(ctx, devices.EndOtherDevices, s.user())
+	case "/end-others":
+		return endDevices(ctx, devices.EndOtherDevices, s.user())
+	case "/end-all":
+		return endDevices(ctx, devices.EndAllDevices, s.user())
+	default:
+		return nil
 	}
-	if err == nil && path == "/factor" {
-		err = s.set("factor", true)
-	} else if err == nil && isOurs && (path == "/password" || path == "/end-others") {
-		_, err = devices.EndOtherDevices(ctx, s.user())
-	} else if isOurs && path == "/end-all" {
-		_, err = devices.EndAllDevices(ctx, s.user())
+}
+
+func logInToAccount(r *http.Request, s session, devices *cloakroom.Store) error {
+	if r.URL.Path == "/reset" && isOurs {
+		devices.BeginLogin(r.Context())
 	}
+	var remember time.Duration
+	if r.FormValue("remember") == "on" {
+		remember = lifetime
+	}
+	return s.login(r.FormValue("username"), remember)
+}
+
+// reauth follows a second check of the user. The usual store can only renew the id.
+func reauth(s session) error {
+	if m, isManaged := s.(managed); isManaged {
+		return m.reauth()
+	}
+	return s.renew()
+}
+
+// endDevices makes a device call, unless the site runs on the usual store, which has none.
+func endDevices(ctx context.Context, end func(context.Context, string) (int, error), user string) error {
+	if !isOurs {
+		return nil
+	}
+	_, err := end(ctx, user)
 	return err
 }

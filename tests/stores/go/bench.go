@@ -46,7 +46,7 @@ func benchSite() http.Handler {
 			Dial: func() (redis.Conn, error) { return redis.Dial("tcp", address) }})
 	}
 	return middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		benchPage(w, r, scsSession{manager, r.Context()})
+		benchPage(w, r, scsSession{SessionManager: manager, ctx: r.Context()})
 	}))
 }
 
@@ -58,12 +58,14 @@ func cpuTime() time.Duration {
 
 // bench prints the CPU microseconds of one request for each line "PAGE COUNT" of its input.
 func bench() {
-	site, header := benchSite(), http.Header{}
+	site := benchSite()
+	header := http.Header{}
 	get := func(page string) http.Header {
 		request, _ := http.NewRequest("GET", "/"+page, nil)
 		response := httptest.NewRecorder()
 		request.Header = header
-		if site.ServeHTTP(response, request); response.Body.String() != "ana" {
+		site.ServeHTTP(response, request)
+		if response.Body.String() != "ana" {
 			log.Fatalf("the page %s is %q", page, response.Body)
 		}
 		return response.Header()
@@ -71,7 +73,8 @@ func bench() {
 	cookie, _, _ := strings.Cut(get("login").Get("Set-Cookie"), ";")
 	header.Set("Cookie", cookie)
 	for {
-		page, count := "", 0
+		var page string
+		var count int
 		if _, err := fmt.Scanln(&page, &count); err != nil {
 			return
 		}

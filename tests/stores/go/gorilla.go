@@ -41,7 +41,7 @@ func newGorillaStore() gorillaStore {
 	ours := gorillastore.New(connect(),
 		gorillastore.Options{Namespace: namespace, UserKey: "user", TakeOver: takeOver()}, keyPair...)
 	ours.Options = cookieOptions.ToGorillaOptions()
-	return gorillaStore{ours, ours, ours.Store}
+	return gorillaStore{Store: ours, ours: ours, devices: ours.Store}
 }
 
 func (g gorillaStore) wrap(application http.Handler) http.Handler {
@@ -61,8 +61,15 @@ type gorillaSession struct {
 	isChanged bool
 }
 
-func (s *gorillaSession) user() string { user, _ := s.get("user").(string); return user }
-func (s *gorillaSession) leave() error { s.unset("user"); return nil }
+func (s *gorillaSession) user() string {
+	user, _ := s.get("user").(string)
+	return user
+}
+
+func (s *gorillaSession) leave() error {
+	s.unset("user")
+	return nil
+}
 
 func (s *gorillaSession) get(key string) any {
 	if s.gin != nil {
@@ -72,7 +79,8 @@ func (s *gorillaSession) get(key string) any {
 }
 
 func (s *gorillaSession) set(key string, value any) error {
-	if s.isChanged = true; s.gin != nil {
+	s.isChanged = true
+	if s.gin != nil {
 		s.gin.Set(key, value)
 	} else {
 		s.Values[key] = value
@@ -81,7 +89,8 @@ func (s *gorillaSession) set(key string, value any) error {
 }
 
 func (s *gorillaSession) unset(key string) {
-	if s.isChanged = true; s.gin != nil {
+	s.isChanged = true
+	if s.gin != nil {
 		s.gin.Delete(key)
 	} else {
 		delete(s.Values, key)
@@ -89,8 +98,10 @@ func (s *gorillaSession) unset(key string) {
 }
 
 func (s *gorillaSession) setMaxAge(seconds int) {
-	options := cookieOptions
-	if options.MaxAge, s.isChanged = seconds, true; s.gin != nil {
+	s.isChanged = true
+	if s.gin != nil {
+		options := cookieOptions
+		options.MaxAge = seconds
 		s.gin.Options(options)
 	} else {
 		s.Options.MaxAge = seconds
@@ -103,7 +114,8 @@ func (s *gorillaSession) renew() error {
 		return s.store.ours.Renew(s.r, s.Session)
 	}
 	old := sessions.NewSession(s.store, s.Name()) // Its MaxAge is 0, so a save deletes it.
-	old.ID, s.ID = s.ID, ""
+	old.ID = s.ID
+	s.ID = ""
 	return s.store.Save(s.r, discard{}, old)
 }
 
@@ -114,7 +126,8 @@ func (discard) Header() http.Header { return http.Header{} }
 func (s *gorillaSession) login(user string, remember time.Duration) error {
 	if err := s.renew(); err != nil {
 		return err
-	} else if remember > 0 {
+	}
+	if remember > 0 {
 		s.setMaxAge(int(remember.Seconds()))
 	}
 	return s.set("user", user)
@@ -128,7 +141,8 @@ func (s *gorillaSession) logout() error {
 func (s *gorillaSession) save() error {
 	if s.gin != nil {
 		return s.gin.Save()
-	} else if s.isChanged {
+	}
+	if s.isChanged {
 		return s.Save(s.r, s.w)
 	}
 	return nil
@@ -172,7 +186,8 @@ func gorillaSite() http.Handler {
 
 func ginSite() http.Handler {
 	gin.SetMode(gin.ReleaseMode)
-	store, router := newGorillaStore(), gin.New()
+	store := newGorillaStore()
+	router := gin.New()
 	var inner ginsessions.Store = gorillastore.Gin[ginsessions.Options]{Store: store.ours}
 	if !isOurs {
 		inner, _ = ginredis.NewStore(8, "tcp", address, "", "", keyPair...)
@@ -190,7 +205,8 @@ func ginSite() http.Handler {
 }
 
 func echoSite() http.Handler {
-	store, router := newGorillaStore(), echo.New()
+	store := newGorillaStore()
+	router := echo.New()
 	router.Use(echosession.Middleware(store.Store))
 	router.GET("/:page", func(c echo.Context) error {
 		serve(c.Response(), c.Request(), store.devices, func() (session, context.Context, error) {

@@ -52,8 +52,8 @@ func main() {
 }"""
 
 
-def go(*words: str) -> str:
-    return subprocess.check_output(["go", *words], text=True).strip()
+def go(*args: str) -> str:
+    return subprocess.check_output(["go", *args], text=True).strip()
 
 
 class Install(PageCase):

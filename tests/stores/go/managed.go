@@ -14,16 +14,23 @@ type managed struct {
 	ctx context.Context
 }
 
-func managedOf(r *http.Request) managed { return managed{cloakroom.From(r.Context()), r.Context()} }
+func managedOf(r *http.Request) managed {
+	return managed{Session: cloakroom.From(r.Context()), ctx: r.Context()}
+}
 
 func (s managed) user() string                    { return s.User() }
-func (s managed) get(key string) any              { value, _ := cloakroom.Get[any](s.Session, key); return value }
 func (s managed) set(key string, value any) error { return s.Set(key, value) }
 func (s managed) unset(key string)                { s.Delete(key) }
 func (s managed) renew() error                    { return s.Renew(s.ctx) }
+func (s managed) reauth() error                   { return s.Reauth(s.ctx) }
 func (s managed) logout() error                   { return s.Logout(s.ctx) }
 func (s managed) leave() error                    { return s.RemoveUser(s.ctx) }
 func (s managed) save() error                     { return nil }
+
+func (s managed) get(key string) any {
+	value, _ := cloakroom.Get[any](s.Session, key)
+	return value
+}
 
 func (s managed) login(user string, remember time.Duration) error {
 	if remember > 0 {
@@ -36,8 +43,14 @@ func managedSite() http.Handler {
 	if !isOurs {
 		return scsSite()
 	}
-	sessions := cloakroom.New(connect(), cloakroom.Options{Namespace: namespace, Lifetime: lifetime,
-		Secret: secret, Bearer: os.Getenv("STORE_BEARER") == "1", TakeOver: takeOver(), ErrorFunc: fail})
+	sessions := cloakroom.New(connect(), cloakroom.Options{
+		Namespace: namespace,
+		Lifetime:  lifetime,
+		Secret:    secret,
+		Bearer:    os.Getenv("STORE_BEARER") == "1",
+		TakeOver:  takeOver(),
+		ErrorFunc: fail,
+	})
 	return sessions.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		serve(w, r, sessions.Store, func() (session, context.Context, error) {
 			return managedOf(r), r.Context(), nil

@@ -16,13 +16,21 @@ type scsSession struct {
 	ctx context.Context
 }
 
-func (s scsSession) user() string                    { return s.GetString(s.ctx, "user") }
-func (s scsSession) get(key string) any              { return s.Get(s.ctx, key) }
-func (s scsSession) set(key string, value any) error { s.Put(s.ctx, key, value); return nil }
-func (s scsSession) unset(key string)                { s.Remove(s.ctx, key) }
-func (s scsSession) logout() error                   { return s.Destroy(s.ctx) }
-func (s scsSession) leave() error                    { s.unset("user"); return nil }
-func (s scsSession) save() error                     { return nil }
+func (s scsSession) user() string       { return s.GetString(s.ctx, "user") }
+func (s scsSession) get(key string) any { return s.Get(s.ctx, key) }
+func (s scsSession) unset(key string)   { s.Remove(s.ctx, key) }
+func (s scsSession) logout() error      { return s.Destroy(s.ctx) }
+func (s scsSession) save() error        { return nil }
+
+func (s scsSession) set(key string, value any) error {
+	s.Put(s.ctx, key, value)
+	return nil
+}
+
+func (s scsSession) leave() error {
+	s.unset("user")
+	return nil
+}
 
 // renew has a context of its own, as a handler with a timeout does.
 func (s scsSession) renew() error {
@@ -34,7 +42,8 @@ func (s scsSession) renew() error {
 func (s scsSession) login(user string, remember time.Duration) error {
 	if err := s.renew(); err != nil {
 		return err
-	} else if remember > 0 {
+	}
+	if remember > 0 {
 		s.SetDeadline(s.ctx, time.Now().Add(remember))
 	}
 	return s.set("user", user)
@@ -71,7 +80,8 @@ func (s scsSession) call(name, key string, value any) (any, error) {
 // newSCS returns a manager with its middleware, and with the device calls if it has any.
 func newSCS() (*scs.SessionManager, func(http.Handler) http.Handler, *cloakroom.Store) {
 	manager := scs.New()
-	manager.Lifetime, manager.ErrorFunc = lifetime, fail
+	manager.Lifetime = lifetime
+	manager.ErrorFunc = fail
 	if !isOurs {
 		manager.Store = goredisstore.New(connect())
 		return manager, manager.LoadAndSave, nil
@@ -85,7 +95,7 @@ func scsSite() http.Handler {
 	manager, middleware, devices := newSCS()
 	return middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		serve(w, r, devices, func() (session, context.Context, error) {
-			return scsSession{manager, r.Context()}, r.Context(), nil
+			return scsSession{SessionManager: manager, ctx: r.Context()}, r.Context(), nil
 		})
 	}))
 }

@@ -12,76 +12,133 @@ import (
 
 type object = map[string]json.RawMessage
 
-func parsed[T any](words []json.RawMessage, at int) (value T) {
-	if at < len(words) {
-		json.Unmarshal(words[at], &value)
+// serviceCall is one line of the input: a name, followed by its arguments.
+type serviceCall []json.RawMessage
+
+// item returns the item at an index, or the zero value if the call is shorter.
+func item[T any](c serviceCall, index int) T {
+	var value T
+	if index < len(c) {
+		json.Unmarshal(c[index], &value)
 	}
 	return value
 }
 
-// service answers each line of its input, a call of ../sharing_test.py. A request lasts from
-// `open` to `commit`.
+func (c serviceCall) name() string { return item[string](c, 0) }
+
+// sharingService answers the calls of ../sharing_test.py. A request lasts from `open` to `commit`.
+type sharingService struct {
+	sessions *cloakroom.Manager
+	input    *json.Decoder
+	output   *json.Encoder
+}
+
 func service() {
-	sessions := cloakroom.New(connect(), cloakroom.Options{Namespace: namespace, Lifetime: lifetime})
-	input, output := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
-	answer := func(result any, err error) {
-		if err != nil {
-			output.Encode(map[string]any{"error": err.Error()})
-		} else {
-			output.Encode(map[string]any{"result": result})
-		}
+	v := sharingService{
+		sessions: cloakroom.New(connect(), cloakroom.Options{Namespace: namespace, Lifetime: lifetime}),
+		input:    json.NewDecoder(os.Stdin),
+		output:   json.NewEncoder(os.Stdout),
 	}
-	var words []json.RawMessage
-	for isOpening := false; isOpening || input.Decode(&words) == nil; {
-		request, response := httptest.NewRequest("GET", "/", nil), httptest.NewRecorder()
-		if parsed[string](words, 0) != "open" {
-			answer(serviceCall(request, sessions, words))
+	call := v.read()
+	for call != nil {
+		if call.name() != "open" {
+			v.answer(v.run(httptest.NewRequest("GET", "/", nil), call))
+			call = v.read()
 			continue
 		}
-		request.Header.Set("Cookie", "session="+parsed[string](words, 1))
-		reply := make([]any, 4)
-		sessions.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			for answer(nil, nil); input.Decode(&words) == nil; answer(serviceCall(r, sessions, words)) {
-				name := parsed[string](words, 0)
-				if isOpening = name == "open"; isOpening || name == "commit" {
-					break
-				}
-			}
-			s, data := cloakroom.From(r.Context()), object{}
-			for _, key := range s.Keys() {
-				data[key], _ = cloakroom.Get[json.RawMessage](s, key)
-			}
-			reply[0], reply[1] = nullable(s.User()), data
-		})).ServeHTTP(response, request)
-		for _, cookie := range response.Result().Cookies() {
-			reply[2], reply[3] = cookie.Value, max(cookie.MaxAge, 0)
+		outcome, last := v.serveRequest(item[string](call, 1))
+		if last.name() == "open" { // The test has left the request without a commit.
+			call = last
+			continue
 		}
-		if !isOpening {
-			answer(reply, nil)
-		}
+		v.answer(outcome, nil)
+		call = v.read()
 	}
 }
 
-func serviceCall(r *http.Request, sessions *cloakroom.Manager, words []json.RawMessage) (any, error) {
-	name := parsed[string](words, 0)
-	if name == "update" {
-		return sessions.UpdateAllDevices(r.Context(), "ana", parsed[map[string]any](words, 1))
+// read returns the next call, or nil at the end of the input.
+func (v sharingService) read() serviceCall {
+	var call serviceCall
+	if err := v.input.Decode(&call); err != nil {
+		return nil
 	}
-	switch s := managedOf(r); name {
+	return call
+}
+
+func (v sharingService) answer(result any, err error) {
+	if err != nil {
+		v.output.Encode(map[string]any{"error": err.Error()})
+		return
+	}
+	v.output.Encode(map[string]any{"result": result})
+}
+
+// serveRequest answers the calls of one request, and returns the call that has ended it. The outcome
+// has the user, the data, and the value and lifetime of the response's cookie.
+func (v sharingService) serveRequest(cookieValue string) (outcome []any, last serviceCall) {
+	var user, data, newCookieValue, maxAge any
+	handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		v.answer(nil, nil)
+		last = v.answerUntilCommit(r)
+		s := cloakroom.From(r.Context())
+		user = nullable(s.User())
+		data = dataOf(s)
+	})
+	request := httptest.NewRequest("GET", "/", nil)
+	request.Header.Set("Cookie", "session="+cookieValue)
+	response := httptest.NewRecorder()
+	v.sessions.Handler(handler).ServeHTTP(response, request)
+	for _, cookie := range response.Result().Cookies() {
+		newCookieValue = cookie.Value
+		maxAge = max(cookie.MaxAge, 0)
+	}
+	return []any{user, data, newCookieValue, maxAge}, last
+}
+
+// answerUntilCommit returns the first call that does not belong to the request.
+func (v sharingService) answerUntilCommit(r *http.Request) serviceCall {
+	for {
+		call := v.read()
+		if call == nil || call.name() == "open" || call.name() == "commit" {
+			return call
+		}
+		v.answer(v.run(r, call))
+	}
+}
+
+func dataOf(s *cloakroom.Session) object {
+	data := object{}
+	for _, key := range s.Keys() {
+		data[key], _ = cloakroom.Get[json.RawMessage](s, key)
+	}
+	return data
+}
+
+func (v sharingService) run(r *http.Request, call serviceCall) (any, error) {
+	if call.name() == "update" {
+		return v.sessions.UpdateAllDevices(r.Context(), "ana", item[map[string]any](call, 1))
+	}
+	s := managedOf(r)
+	switch call.name() {
 	case "login":
-		return nil, s.login(parsed[string](words, 1), parsed[time.Duration](words, 2)*time.Second)
+		return nil, s.login(item[string](call, 1), item[time.Duration](call, 2)*time.Second)
 	case "increment":
-		return s.Increment(s.ctx, parsed[string](words, 1), 1)
+		return s.Increment(s.ctx, item[string](call, 1), 1)
 	case "replace":
 		s.Delete(s.Keys()...)
 		fallthrough
 	case "set":
-		for key, value := range parsed[object](words, 1) {
+		for key, value := range item[object](call, 1) {
 			s.Set(key, value) // It refuses a private name, which the other cores leave out.
 		}
 		return nil, nil
+	case "renew":
+		return nil, s.renew()
+	case "logout":
+		return nil, s.logout()
+	case "reauth":
+		return nil, s.reauth()
 	default:
-		return nil, map[string]func() error{"renew": s.renew, "logout": s.logout,
-			"reauth": func() error { return s.Reauth(s.ctx) }}[name]()
+		panic("unknown call " + call.name())
 	}
 }
