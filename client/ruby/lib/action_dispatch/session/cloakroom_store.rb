@@ -93,7 +93,7 @@ module ActionDispatch
       def write_at_commit(request, data)
         return super unless @devise
 
-        remember_me(request).ties.commit { super }
+        remember_me(request).links.commit { super }
       end
     end
   end

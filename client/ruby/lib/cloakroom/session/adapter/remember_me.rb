@@ -1,167 +1,254 @@
 # frozen_string_literal: true
 
+require_relative "devise/cookie_links"
 require_relative "devise/hooks"
 require_relative "devise/remember_cookie"
 require_relative "devise/remembered_devices"
-require_relative "devise/ties"
 
 module Cloakroom
   module Session
-    # Lets a Devise "remember me" cookie log in only while its device exists, for one request.
+    # Lets Devise's remember cookie log in only while its device exists. Each request has one such object.
     #
-    # A cookie with a secret resumes its device. Any other logs in to a new session, which then replaces the device: it
-    # has no secret yet, or its session belongs to the user of another scope.
+    # This class handles the cookies that come in, and CookieLinks those that go out. DeviseHooks calls both. A login by
+    # a remember cookie takes three steps:
+    #
+    # 1. Devise validates the cookie, and asks #accept_cookie?, which checks that the cookie's device still exists.
+    # 2. Warden stores the user in the session object. #user_stored_by_cookie then resumes the device, or schedules an
+    #    automatic login to a new session.
+    # 3. CookieLinks#commit saves the session, and links the response's cookies to it.
     class RememberMe
       KEY = "cloakroom.remember_me"
 
-      # An accepted cookie. +device+ is nil if it is untied, and +renew+ is the session option from before its login.
-      Admission = Struct.new(:cookie, :user, :device, :renew)
+      # A cookie that may log in.
+      #   user          the store's name for the cookie's user, or nil if the option +user+ does not find one
+      #   device        the RememberedDevices::Device of a linked cookie, or nil
+      #   renew_before  the session option +renew+ from before Warden set it for this login
+      AcceptedCookie = Struct.new(:cookie, :user, :device, :renew_before)
 
-      attr_reader :ties
+      attr_reader :links
 
-      def initialize(exchange)
-        @exchange = exchange
-        @request = exchange.browser.request
-        @devices = RememberedDevices.new(exchange.client)
-        @ties = Ties.new(exchange, @devices)
-        @admitted = {}
+      def initialize(state)
+        @state = state
+        @request = state.browser.request
+        @devices = RememberedDevices.new(state.client)
+        @links = CookieLinks.new(state, @devices)
+        @accepted = {} # An AcceptedCookie by scope.
       end
 
       def inspect = "#<#{self.class}>"
 
-      def storable? = @exchange.cookie_possible? && !@exchange.browser.socket?
+      # Whether a login can be stored. If not, a cookie authenticates its user for this request only.
+      def can_store_login? = @state.cookie_possible? && !@state.browser.socket?
 
       # The user and handle of the device whose cookie has authenticated this request, or nil.
-      def device = @admitted.values.filter_map(&:device).last&.then { |found| [found.user, found.handle] }
+      def device
+        device = @accepted.values.filter_map(&:device).last
+        [device.user, device.handle] if device
+      end
 
-      # Whether the store allows a login with the scope's cookie, which Devise has validated. Deletes an ended cookie.
-      def admit(mapping, resource)
-        cookie = RememberCookie.read(@request.cookie_jar, mapping) or return true
+      # The link of the cookie that has logged this scope in, or nil.
+      def accepted_link(scope) = @accepted[scope]&.cookie&.link
+
+      # Whether the scope's cookie, which Devise has validated for +resource+, may log in. Deletes one that has ended.
+      def accept_cookie?(mapping, resource)
+        cookie = RememberCookie.read(@request.cookie_jar, mapping)
+        return true unless cookie # The application has its own cookie format, which the store leaves to Devise.
         return false if logged_out?
 
-        user = DeviseHooks.user_name(@exchange.users, mapping, resource)
-        device = @devices.find(cookie.tie, user) if cookie.tie
-        return refuse(cookie) if ended?(cookie, user, device)
-
-        log_in_owner(cookie, device.user) if device&.secret && device.user != user
-        @admitted[cookie.scope] = Admission.new(cookie, user, device, contents.options[:renew])
+        user = DeviseHooks.user_name(@state.users, mapping, resource)
+        device = @devices.find(cookie.link, user) if cookie.link
+        if ended?(cookie, user, device)
+          delete_ended(cookie)
+          return false
+        end
+        accept(cookie, user, device)
         true
       end
 
-      # The tie of the cookie that has logged this scope in, or nil.
-      def admitted_tie(scope) = @admitted[scope]&.cookie&.tie
+      # Handles a user whom Warden has just stored in the session object, after Devise's "remember me" strategy.
+      def user_stored_by_cookie(scope)
+        accepted = @accepted[scope]
+        return user_stored(scope) unless accepted
+        return unless can_store_login?
 
-      # Handles a user that Warden has just stored in the session, by a "remember me" cookie or by any other means.
-      def stored(scope, by_cookie:)
-        return unless storable?
-        return restore(@admitted[scope]) if by_cookie && @admitted.key?(scope)
-
-        continue_device(scope) unless core.user || core.cookie_was_replaced?
-      end
-
-      # Ends the remembered devices that the request's session does not reach, as when its id has timed out. With
-      # +scope+, a device stays if the cookie of another scope is tied to it too.
-      def log_out(scope = nil)
-        return if @unverified
-
-        @reset = true unless scope
-        leaving, staying = ties.sent.select(&:tie).partition { |cookie| [nil, cookie.scope].include?(scope) }
-        leaving.map(&:tie).uniq.each do |tie|
-          @devices.forget(tie) unless ties.own?(tie) || staying.any? { |cookie| cookie.mark == tie.mark }
+        undo_warden_login(accepted)
+        case classify_cookie_login(accepted)
+        when :resume_device then log_in_by_resuming(accepted)
+        when :automatic_login then schedule_automatic_login(accepted)
+        when :this_request_only then authenticate_without_session(accepted)
         end
       end
 
-      # Notes that the request lacks its CSRF token, as after the id has timed out. Its reset is then no logout.
-      def unverified = @unverified = true
+      # Handles a user whom Warden has just stored for any other reason, such as a password. If the browser's session id
+      # has timed out but its device is still remembered, the login continues that device instead of adding another.
+      def user_stored(scope)
+        return unless can_store_login?
+        return if core.user || core.cookie_was_replaced?
 
-      # Devise's logout action does nothing if the session has no user. The device must end all the same.
+        link = links.sent_link(scope)
+        return unless link&.secret && @state.users.names(contents.data) == [link.owner]
+
+        device = @devices.find(link)
+        resume_device(device, link.id) if resumable?(device, link.owner)
+      end
+
+      # Handles a logout of all scopes. No cookie may log in again during this request.
+      def log_out
+        return if @csrf_check_failed
+
+        @all_scopes_logged_out = true
+        end_other_devices_of(links.sent_cookies)
+      end
+
+      # Handles the logout of one scope. Its device stays if the cookie of another scope is linked to it too.
+      def log_out_scope(scope)
+        return log_out if scope.nil?
+        return if @csrf_check_failed
+
+        leaving, staying = links.sent_cookies.partition { |cookie| cookie.scope == scope }
+        staying_ids = staying.map(&:link_id)
+        end_other_devices_of(leaving.reject { |cookie| staying_ids.include?(cookie.link_id) })
+      end
+
+      # Records that the request lacks its CSRF token, as when a form is sent after the session id has timed out. Devise
+      # then resets the session, but the user has not asked to log out, so the remembered device stays.
+      def record_failed_csrf_check
+        @csrf_check_failed = true
+      end
+
+      # Devise's logout action does nothing if the session has no user, as after its id has timed out. The remembered
+      # device must end all the same.
       def complete_logout
-        mapping = @request.get_header("devise.mapping") or return
-        controller = @request.controller_instance
-        return unless controller.is_a?(::Devise::SessionsController) && controller.action_name == "destroy"
+        mapping = @request.get_header("devise.mapping")
+        return unless mapping && logout_action?
 
-        log_out((mapping.name unless ::Devise.sign_out_all_scopes))
+        if ::Devise.sign_out_all_scopes
+          log_out
+        else
+          log_out_scope(mapping.name)
+        end
       end
 
       private
 
-      def core = @exchange.core
+      def core = @state.core
 
-      def contents = @exchange.contents
+      def contents = @state.contents
 
-      def logged_out? = @reset || @exchange.logins.owner_logged_out?
+      def logged_out? = @all_scopes_logged_out || @state.logins.owner_logged_out?
 
+      def logout_action?
+        controller = @request.controller_instance
+        controller.is_a?(::Devise::SessionsController) && controller.action_name == "destroy"
+      end
+
+      # A linked cookie ends with its device. If that device is its user's own, nothing else needs checking, because a
+      # revocation would have ended it. For an unlinked cookie, or a device of another scope's user, the server is
+      # asked.
       def ended?(cookie, user, device)
-        return true if cookie.tie && !device
+        return true if cookie.link && device.nil?
+        return false if user.nil? || user == device&.user
 
-        user && user != device&.user && @devices.revoked?(user, cookie)
+        @devices.revoked?(user, cookie)
       end
 
-      # A request with an outdated id must not delete the cookie that the browser has got with its new id.
-      def refuse(cookie)
+      # Another request logs the browser in, and gives it a new session id and a new remember cookie. This request still
+      # has the old ones. If its response deleted the remember cookie, the browser would lose the new one.
+      def delete_ended(cookie)
         cookie.delete unless core.cookie_was_replaced? || core.record.superseded?
-        false
       end
 
-      # Lets the cookie of the device's owner log in first, so that the device is resumed instead of replaced.
-      def log_in_owner(cookie, owner)
-        return if core.user || !storable?
-
-        other = ties.sent.find do |each|
-          each.scope != cookie.scope && each.mark == cookie.mark && @exchange.users.names(each.as_session) == [owner]
-        end
-        @request.get_header("warden").authenticate(:rememberable, scope: other.scope) if other
+      def accept(cookie, user, device)
+        log_in_owner_first(cookie, device.user) if device&.secret && device.user != user
+        @accepted[cookie.scope] = AcceptedCookie.new(cookie, user, device, contents.options[:renew])
       end
 
-      # Warden has stored the user as for a password login. This takes that back, and restores the earlier login.
-      def restore(admission)
-        key = admission.cookie.session_key
-        @exchange.logins.edits.add_to_baseline(key, contents.session[key])
-        contents.options[:renew] = admission.renew
-        core.user || !admission.user ? add(admission) : start_session(admission)
+      # Only the cookie of a device's owner can resume it. So if the browser has that cookie too, it logs in before the
+      # +cookie+ of another scope, which would otherwise replace the device with a new one.
+      def log_in_owner_first(cookie, owner)
+        return if core.user || !can_store_login?
+
+        siblings = links.sent_cookies.select { |other| other.scope != cookie.scope && other.link_id == cookie.link_id }
+        owner_cookie = siblings.find { |other| @state.users.names(other.as_session) == [owner] }
+        @request.get_header("warden").authenticate(:rememberable, scope: owner_cookie.scope) if owner_cookie
       end
 
-      def start_session(admission)
-        return strand(admission) if core.cookie_was_replaced?
-        return add(admission) unless resumable?(admission.device, admission.user)
+      # Warden has assigned the user's key and set +renew+, which Logins would take for a password login. This leaves
+      # the user in the session object, but as if she had been there from the start.
+      def undo_warden_login(accepted)
+        key = accepted.cookie.session_key
+        @state.logins.edits.add_to_baseline(key, contents.session[key])
+        contents.options[:renew] = accepted.renew_before
+      end
 
-        is_resumed = resume(admission.device, admission.cookie.mark)
-        is_resumed ? @exchange.save : strand(admission)
+      # Decides how an accepted cookie logs in:
+      #   :resume_device      the cookie's secret gives its device a new session id
+      #   :automatic_login    the user joins the request's session, or gets a new one that replaces the cookie's device
+      #   :this_request_only  nothing is stored, by the rule "a replaced id starts no session"
+      def classify_cookie_login(accepted)
+        return :automatic_login if core.user || accepted.user.nil?
+        return :this_request_only if core.cookie_was_replaced?
+
+        resumable?(accepted.device, accepted.user) ? :resume_device : :automatic_login
       end
 
       def resumable?(device, user) = device&.secret && device.user == user
 
-      # Goes on with the device's session, and returns whether it still exists. The visitor's data move into it.
-      def resume(device, mark)
-        found = @devices.resume(device, @exchange.lifetime.nonzero?, @exchange.browser.address) or return false
-        core.resume_device(found)
-        contents.restore(@exchange.users.strip(core.data).merge(contents.data))
-        ties.own(mark)
+      def log_in_by_resuming(accepted)
+        is_resumed = resume_device(accepted.device, accepted.cookie.link_id)
+        if is_resumed
+          @state.save
+        else
+          # The device has ended since #accept_cookie? found it.
+          authenticate_without_session(accepted)
+        end
+      end
+
+      # Continues with the device's session, and moves the request's anonymous data into it. Returns false if the device
+      # has ended.
+      def resume_device(device, link_id)
+        Invariant.check(device.secret, "only a device with a secret is resumed")
+        record = @devices.resume(device, @state.lifetime.nonzero?, @state.browser.address)
+        return false unless record
+
+        core.resume_device(record)
+        contents.restore(@state.users.strip(core.data).merge(contents.data))
+        links.record_own_link(link_id)
         true
       end
 
-      # Authenticates the user for this request only. Nothing is stored unless the request checks a credential.
-      def strand(admission)
-        core.resume_device(Record.new(@exchange.client, Ids.generate, admission.user).tap { _1.mark_replaced(admission.device&.handle) })
-        ties.own(admission.cookie.mark)
+      # Gives the request a session of the user that counts as replaced. So the request has its user, but its saves are
+      # dropped and it sets no cookie, unless it goes on to check a credential.
+      def authenticate_without_session(accepted)
+        record = Record.new(@state.client, Ids.generate, accepted.user)
+        record.mark_replaced(accepted.device&.handle)
+        core.resume_device(record)
+        links.record_own_link(accepted.cookie.link_id)
       end
 
-      # Schedules the login of a cookie that resumes no session.
-      def add(admission)
-        cookie, user, device = admission.to_a
-        # "Log out other devices" may have spared the device, and its login then counts from this request.
-        spared = device && !core.user && user && @devices.revoked?(user, cookie)
-        @exchange.logins.record_automatic_login(Logins::AutomaticLogin.new(user: user, issued: (cookie.issued unless spared), replaces_device: device&.user == user))
-        ties.admitted(cookie, user)
+      def schedule_automatic_login(accepted)
+        login = Logins::AutomaticLogin.new(user: accepted.user, issued: revocations_count_from(accepted),
+                                           replaces_device: accepted.device&.user == accepted.user)
+        @state.logins.record_automatic_login(login)
+        links.record_automatic_login(accepted.cookie, accepted.user)
       end
 
-      # Lets a password login continue the browser's remembered device, whose session id is gone.
-      def continue_device(scope)
-        tie = ties.sent.find { |cookie| cookie.scope == scope }&.tie
-        return unless tie&.secret && @exchange.users.names(contents.data) == [tie.owner]
+      # A revocation after the cookie's issue refuses its login. But "log out other devices" is a revocation too, and
+      # may have kept this very device. If so, this returns nil, and only revocations during this request count.
+      def revocations_count_from(accepted)
+        cookie = accepted.cookie
+        return cookie.issued unless accepted.device && accepted.user && !core.user
 
-        device = @devices.find(tie)
-        resume(device, tie.mark) if resumable?(device, tie.owner)
+        was_kept = @devices.revoked?(accepted.user, cookie)
+        was_kept ? nil : cookie.issued
+      end
+
+      # Ends the devices to which +cookies+ are linked, except for the request's own, which its logout reaches anyway.
+      # There are others if the session id has timed out, for example.
+      def end_other_devices_of(cookies)
+        cookies.filter_map(&:link).uniq.each do |link|
+          @devices.end_device(link) unless links.own_link?(link)
+        end
       end
     end
   end

@@ -5,7 +5,7 @@ require "devise/strategies/rememberable"
 
 module Cloakroom
   module Session
-    # Extends Devise and Warden, so that the store learns of "remember me" cookies, passwords and logouts. Each hook
+    # Extends Devise and Warden, so that the store learns of remember cookies, passwords and logouts. Each hook
     # does nothing in a request that does not use the store.
     module DeviseHooks
       # The name under which the store knows +record+ in a Devise scope, or nil.
@@ -13,56 +13,81 @@ module Cloakroom
         users.names("warden.user.#{mapping.name}.key" => mapping.to.serialize_into_session(record)).first
       end
 
-      # Tells the current request that +record+ has a correct password. Credentials#password describes +began+.
-      def self.password(record, began = nil)
-        request = Client.listener or return
+      # Tells the current request that +record+ has a correct password. Credentials#record_password describes +began+.
+      def self.record_password(record, began = nil)
+        listener = Client.listener
+        return unless listener
+
         mappings = ::Devise.mappings.values.select { |mapping| record.is_a?(mapping.to) }
-        request.credentials.record_password(mappings.filter_map { |each| user_name(request.users, each, record) }, began)
+        users = mappings.filter_map { |mapping| user_name(listener.users, mapping, record) }
+        listener.credentials.record_password(users, began)
       end
 
-      # Describes the customizations with which a "remember me" cookie may outlive its device.
+      def self.without_query_cache(model, &block)
+        return yield unless model.respond_to?(:uncached)
+
+        model.uncached(&block)
+      end
+
+      # Describes the customizations with which a remember cookie may outlive its device.
       def self.customizations
         models = ::Devise.mappings.values.select(&:rememberable?).map(&:to).uniq
-        found = models.reject { |model| model.method(:serialize_into_cookie).owner == STOCK_COOKIE }
-                      .map { |model| "#{model} has its own serialize_into_cookie" }
-        stock = models.empty? || Warden::Strategies[:rememberable] <= RememberStrategy
-        stock ? found : [*found, "the Warden strategy :rememberable is not Devise's"]
+        customized = models.reject { |model| model.method(:serialize_into_cookie).owner == STOCK_COOKIE }
+        found = customized.map { |model| "#{model} has its own serialize_into_cookie" }
+        has_stock_strategy = models.empty? || Warden::Strategies[:rememberable] <= RememberStrategy
+        found << "the Warden strategy :rememberable is not Devise's" unless has_stock_strategy
+        found
       end
 
       # Devise's "remember me" strategy.
       module RememberStrategy
         # Where no cookie can be set, as on a WebSocket, the user is authenticated for this request only.
-        def store? = super && (!env[RememberMe::KEY] || env[RememberMe::KEY].storable?)
+        def store?
+          remember_me = env[RememberMe::KEY]
+          return super unless remember_me
+
+          super && remember_me.can_store_login?
+        end
 
         private
 
-        def validate(resource) = (!env[RememberMe::KEY] || env[RememberMe::KEY].admit(mapping, resource)) && super
+        def validate(resource)
+          remember_me = env[RememberMe::KEY]
+          return super unless remember_me
+
+          is_accepted = remember_me.accept_cookie?(mapping, resource)
+          return false unless is_accepted
+
+          super
+        end
       end
 
       # The methods with which Devise writes and deletes the cookie.
       module Cookies
         def forget_me(resource)
-          request.env[RememberMe::KEY]&.ties&.forgotten(::Devise::Mapping.find_scope!(resource))
+          request.env[RememberMe::KEY]&.links&.record_deleted(::Devise::Mapping.find_scope!(resource))
           super
         end
 
         protected
 
-        # Under +extend_remember_period+, the new cookie keeps its tie even if the session is never committed.
+        # Under +extend_remember_period+, the new cookie keeps its link even if the session is never committed.
         def remember_cookie_values(resource)
           values = super
-          store = request.env[RememberMe::KEY] or return values
+          remember_me = request.env[RememberMe::KEY]
+          return values unless remember_me
+
           scope = ::Devise::Mapping.find_scope!(resource)
-          store.ties.issued(scope)
-          tie = store.admitted_tie(scope)
-          tie ? values.merge(value: values[:value] + tie.elements) : values
+          remember_me.links.record_issued(scope)
+          link = remember_me.accepted_link(scope)
+          link ? values.merge(value: values[:value] + link.elements) : values
         end
       end
 
       # Devise's helpers for all controllers.
       module Helpers
         def handle_unverified_request
-          request.env[RememberMe::KEY]&.unverified
+          request.env[RememberMe::KEY]&.record_failed_csrf_check
           super
         end
       end
@@ -70,30 +95,39 @@ module Cloakroom
       # Devise's password strategy. If it is the first to check a password, only later revocations refuse the login.
       module PasswordStrategy
         def authenticate!
-          return super unless Client.listener&.credentials&.passwords&.empty?
+          listener = Client.listener
+          return super if listener.nil? || listener.credentials.passwords.any?
 
           began = AuthAge.now
-          # The query cache could return a hash that the request has read earlier.
-          result = mapping.to.respond_to?(:uncached) ? mapping.to.uncached { super } : super
-          DeviseHooks.password(user, began) if successful?
+          # The query cache could return a password hash that the request has read before +began+.
+          result = DeviseHooks.without_query_cache(mapping.to) { super }
+          DeviseHooks.record_password(user, began) if successful?
           result
         end
       end
 
       # The methods of a model that check or change its password.
       module Passwords
-        def valid_password?(*) = super.tap { |valid| DeviseHooks.password(self) if valid }
+        def valid_password?(*)
+          is_valid = super
+          DeviseHooks.record_password(self) if is_valid
+          is_valid
+        end
 
         def update_with_password(params, *)
-          is_new = params[:password].present?
-          super.tap { |saved| DeviseHooks.password(self, AuthAge.now) if saved && is_new }
+          sets_password = params[:password].present?
+          is_saved = super
+          DeviseHooks.record_password(self, AuthAge.now) if is_saved && sets_password
+          is_saved
         end
       end
 
       # The method of a model's class that resets a password.
       module Resets
         def reset_password_by_token(*)
-          super.tap { |record| DeviseHooks.password(record, AuthAge.now) if record.persisted? && record.errors.empty? }
+          record = super
+          DeviseHooks.record_password(record, AuthAge.now) if record.persisted? && record.errors.empty?
+          record
         end
       end
 
@@ -108,11 +142,17 @@ module Cloakroom
       ::Devise::Models::Recoverable::ClassMethods.prepend(Resets)
 
       Warden::Manager.prepend_after_set_user(except: :fetch) do |_, warden, options|
-        by_cookie = options[:event] == :authentication && warden.winning_strategy.is_a?(RememberStrategy)
-        warden.env[RememberMe::KEY]&.stored(options[:scope], by_cookie: by_cookie) unless options[:store] == false
+        remember_me = warden.env[RememberMe::KEY]
+        next if remember_me.nil? || options[:store] == false
+
+        if options[:event] == :authentication && warden.winning_strategy.is_a?(RememberStrategy)
+          remember_me.user_stored_by_cookie(options[:scope])
+        else
+          remember_me.user_stored(options[:scope])
+        end
       end
 
-      Warden::Manager.before_logout { |_, warden, options| warden.env[RememberMe::KEY]&.log_out(options[:scope]) }
+      Warden::Manager.before_logout { |_, warden, options| warden.env[RememberMe::KEY]&.log_out_scope(options[:scope]) }
     end
   end
 end

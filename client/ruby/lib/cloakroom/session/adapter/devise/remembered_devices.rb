@@ -2,9 +2,12 @@
 
 module Cloakroom
   module Session
-    # Finds, resumes and ends the sessions to which "remember me" cookies are tied.
+    # Finds, resumes and ends the sessions to which remember cookies are linked.
+    #
+    # A RememberCookie::Link leads to its session in two ways. Its secret is tried first. Its link id is the fallback,
+    # for a link without a secret, and for one whose session another tab has just replaced.
     class RememberedDevices
-      # +secret+ is nil if the session was found by its mark, and so cannot be resumed.
+      # +secret+ is nil if the session was found by its link id, and so cannot be resumed.
       Device = Struct.new(:user, :handle, :secret) do
         def inspect = "#<Device #{handle}>"
       end
@@ -16,43 +19,43 @@ module Cloakroom
         @secrets = Secrets.new(client)
       end
 
-      # Returns the Device of a tie, or nil. Another tab may have moved the mark to a session of the cookie's +user+.
-      def find(tie, user = nil)
-        found = @secrets.peek(tie.secret) if tie.secret
-        return Device.new(*found, tie.secret) if found
+      # Returns the Device of a link, or nil. +user+ is the cookie's user, who need not be the link's owner. Another tab
+      # may have logged her in with this cookie, and so have moved the link id to a session of her own.
+      def find(link, user = nil)
+        device = find_by_secret(link.secret) if link.secret
+        return device if device
 
-        [tie.owner, *user].uniq.each do |owner|
-          handle = marked(owner, tie.mark).first
-          return Device.new(owner, handle) if handle
-        end
-        nil
+        find_by_link_id([link.owner, *user].uniq, link.id)
       end
 
-      # Returns the device's Record under a new token, or nil if it has ended. +idle+ is its timeout, or nil.
+      # Gives the device's session a new id, and returns its Record. Returns nil if the device has ended.
+      #   idle     the session's idle timeout, or nil for the policy's
+      #   address  the client's address, or nil
       def resume(device, idle, address)
-        token = @secrets.resume(device.secret, device.user, *(["IDLE", idle] if idle), *(["FROM", address] if address))
-        record = Record.new(@client, token, device.user) if token
-        record && (record.current || record.tap { _1.mark_replaced(device.handle) })
+        options = []
+        options += ["IDLE", idle] if idle
+        options += ["FROM", address] if address
+        token = @secrets.resume(device.secret, device.user, *options)
+        read_resumed(device, token) if token
       end
 
-      # Logs the device of a tie out.
-      def forget(tie)
-        ended = tie.secret && @secrets.forget(tie.secret)
-        end_marked(tie.owner, tie.mark) unless ended
+      # Logs the device of a link out.
+      def end_device(link)
+        has_ended = @secrets.forget(link.secret) if link.secret
+        end_by_link_id(link.owner, link.id) unless has_ended
       end
 
-      # Ends the sessions with this mark, except for the +keep+ most recently used ones.
-      def end_marked(owner, mark, keep: 0)
-        handles = marked(owner, mark).drop(keep)
+      # Ends the sessions with this link id, except for the +keep+ most recently used ones.
+      def end_by_link_id(owner, link_id, keep: 0)
+        handles = handles_with_link_id(owner, link_id).drop(keep)
         @client.log_out_handles(owner, handles) if handles.any?
       end
 
       # Whether the user is blocked, or was revoked after the cookie was issued. This takes a trial login, because the
-      # server reveals it only by rejecting one.
+      # server reveals it only by rejecting one. For an unlinked cookie, Client#end_device also counts as a revocation.
       def revoked?(user, cookie)
-        options = ["AUTHAT", AuthAge.milliseconds(cookie.issued), "IDLE", 1, "META", 1, Client::PROBE, 1]
-        names = cookie.tie ? [user] : [user, Client.reserved("untied", user)]
-        names.each { |name| Record.create_internal(@client, name, *options).destroy }
+        try_login(user, cookie)
+        try_login(Client.unlinked_cookies_name(user), cookie) unless cookie.link
         false
       rescue Gone, Blocked
         true
@@ -60,9 +63,38 @@ module Cloakroom
 
       private
 
-      # The handles of the user's sessions with this mark, most recently used first.
-      def marked(user, mark)
-        @client.meta_by_handle(user).select { |_, meta| meta[LinkMeta::KEY]&.start_with?("#{mark} ") }.keys
+      def find_by_secret(secret)
+        user, handle = @secrets.peek(secret)
+        Device.new(user, handle, secret) if user
+      end
+
+      def find_by_link_id(owners, link_id)
+        owners.each do |owner|
+          handle = handles_with_link_id(owner, link_id).first
+          return Device.new(owner, handle) if handle
+        end
+        nil
+      end
+
+      # The handles of the user's sessions with this link id, most recently used first.
+      def handles_with_link_id(user, link_id)
+        @client.meta_by_handle(user).select { |_, meta| LinkMeta.link_id?(meta[LinkMeta::KEY], link_id) }.keys
+      end
+
+      # Two tabs resume the device and get the same +token+. The other tab logs in with a password, which replaces that
+      # token, before this one reads the session. This request then continues as a late one.
+      def read_resumed(device, token)
+        record = Record.new(@client, token, device.user)
+        found = record.current
+        return found if found
+
+        record.mark_replaced(device.handle)
+        record
+      end
+
+      def try_login(user, cookie)
+        options = ["AUTHAT", AuthAge.milliseconds(cookie.issued), "IDLE", 1, "META", 1, Client::PROBE, 1]
+        Record.create_internal(@client, user, *options).destroy
       end
     end
   end
