@@ -18,19 +18,20 @@ module Cloakroom
 
       # Returns the fields for the new session. +wanted+ are the fields that the request wants it to have.
       def apply_concurrent_changes(wanted)
-        if @previous.user
-          @current ? merge_user_session(wanted) : drop_outdated(wanted)
-        else
-          @current ? merge_anonymous_session(wanted) : wanted
-        end
+        return merge_anonymous_session(wanted) unless @previous.user
+        return merge_user_session(wanted) if @current
+
+        drop_outdated(wanted)
       end
 
       private
 
       def same_user? = @login.user == @previous.user
 
-      # Applies the request's own changes to what the server has now.
+      # Applies the request's own changes to what the server has now, if the id still opens the session.
       def merge_anonymous_session(wanted)
+        return wanted unless @current
+
         deleted = @previous.fields.keys - wanted.keys
         @current.fields.except(*deleted).merge(own_changes(wanted))
       end

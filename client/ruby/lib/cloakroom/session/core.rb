@@ -279,7 +279,8 @@ module Cloakroom
       def classify_save(fields, lifetime_changed, keep_empty)
         return classify_first_save(fields, keep_empty) if record.token.nil?
         return @login ? SaveKind::LOG_IN : SaveKind::RENEW if new_id?
-        return SaveKind::EXTEND if lifetime_changed || settings.meta_changed? || lifetime.resend_due?
+        return SaveKind::CHANGE_LIFETIME if lifetime_changed
+        return SaveKind::EXTEND if settings.meta_changed? || lifetime.resend_due?
 
         SaveKind::MERGE
       end
@@ -297,7 +298,8 @@ module Cloakroom
         when SaveKind::CREATE then create(fields)
         when SaveKind::LOG_IN then log_in(fields)
         when SaveKind::RENEW then renew_as_scheduled(fields, lifetime_changed)
-        when SaveKind::EXTEND then return lifetime_changed ? change_lifetime(fields) : extend_lifetime(fields)
+        when SaveKind::EXTEND then return extend_lifetime(fields)
+        when SaveKind::CHANGE_LIFETIME then return change_lifetime(fields)
         end
         false
       end
@@ -321,6 +323,7 @@ module Cloakroom
       end
 
       def renew_as_scheduled(fields, lifetime_changed)
+        Invariant.check(@login.nil?, "a scheduled login is never stored as a renewal")
         @storage.continue_after_reset(fields, @login) if was_reset?
         renew(fields)
         settings.fit_lifetime(record) if lifetime_changed
@@ -329,7 +332,9 @@ module Cloakroom
       # Unless the application has already seen the next id, an id with a grace period stays in its cluster slot,
       # because a move to another shard allows no grace period.
       def renew(fields)
-        slot_key = user && @renewal_grace.zero? ? user : record.token
+        Invariant.check(@renewal_grace, "only a scheduled renewal is stored")
+        may_change_slot = user && @renewal_grace.zero?
+        slot_key = may_change_slot ? user : record.token
         new_id = @next_ids[user] || Ids.generate(slot_key)
         @storage.renew(new_id, fields, @renewal_grace)
         clear_scheduled

@@ -98,11 +98,7 @@ module Cloakroom
       # Like #find_duplicate, but only if that login was in the last few seconds.
       def find_recent_duplicate(user)
         duplicate = find_duplicate(user)
-        return unless duplicate
-
-        seconds = seconds_since_replaced
-        is_recent = seconds ? seconds < WINDOW_SECONDS : duplicate.authenticated_within?(WINDOW_SECONDS)
-        duplicate if is_recent
+        duplicate if duplicate && logged_in_recently?(duplicate)
       end
 
       # Whether the cookie id was already replaced at +time+, which is an AuthAge.now.
@@ -135,6 +131,14 @@ module Cloakroom
         elsif placeholder.login_still_exists?
           @state = :replaced
         end
+      end
+
+      # If the login of +duplicate+ has replaced the cookie id, the server knows when. Otherwise its session does.
+      def logged_in_recently?(duplicate)
+        seconds = seconds_since_replaced
+        return seconds < WINDOW_SECONDS if seconds
+
+        duplicate.authenticated_within?(WINDOW_SECONDS)
       end
 
       # Asks the server how long ago the cookie id was replaced. Returns nil if it is still valid, or unknown.

@@ -81,7 +81,8 @@ module Cloakroom
         core.cancel_scheduled
         login_made = login_made?(data, names)
         if owner && (login_made || owner != user)
-          core.schedule_login(login_made ? login_by_application(owner, data) : automatic_login(owner))
+          login = login_made ? login_by_application(owner, data) : automatic_login(owner)
+          core.schedule_login(login)
         else
           grace = renewal_grace(owner, data, login_made)
           core.schedule_renewal(grace) if grace

@@ -21,7 +21,11 @@ module Cloakroom
 
         # Servers before 0.4.0 lack SESSION.GET JOINED. They get no option but NOTOUCH.
         def with_joined(namespace, token, options)
-          @joined.use { |supported| supported ? yield : read_as_map(namespace, token, options & %w[NOTOUCH]) }
+          @joined.use do |supported|
+            next yield if supported
+
+            read_as_map(namespace, token, options & %w[NOTOUCH])
+          end
         end
 
         # Servers before 0.4.0 lack NOSYNC. Yields +args+ with that option, and again without it if it is rejected.
@@ -46,14 +50,19 @@ module Cloakroom
         # Servers before 0.5.0 lack AUTHAGE. Yields that option for the AuthAge.now +began+, or else AUTHAT.
         def with_auth_age(redis, began)
           @auth_age.use do |supported|
-            option = supported ? ["AUTHAGE", AuthAge.since(began)] : auth_at(redis, began)
-            yield option
+            next yield ["AUTHAGE", AuthAge.since(began)] if supported
+
+            yield auth_at(redis, began)
           end
         end
 
         # Servers before 0.6.0 lack SEEN. Yields +args+, with that option if there is a +version+ and the server has it.
         def with_seen(args, version)
-          @seen.use { |supported| yield supported && version ? args + ["SEEN", version.to_s] : args }
+          @seen.use do |supported|
+            next yield args unless supported && version
+
+            yield args + ["SEEN", version.to_s]
+          end
         end
 
         # Runs a command that needs SEEN. Returns nil on a server before 0.6.0.
