@@ -78,8 +78,8 @@ class RequestSession(Reader, Login):
         """Saves the changes. Changing or removing the user in `data` logs in or out.
 
         If another request has logged out since this one read the session, a merge stores nothing
-        and raises NoSession: see `Record._write`. The token stays as it was, so `new_cookie` has no
-        new value, and no new session starts.
+        and raises NoSession: see `Record._write`. The request keeps its dead token, so it starts no
+        new session, and neither sets nor deletes the cookie on that account.
 
         force          writes even if nothing has changed, which extends the session
         is_unassigned  tells the keys that the application has not assigned. If such a value was

@@ -90,10 +90,10 @@ class Passwords(PasswordCase):
     def test_password_form_that_is_sent_twice_keeps_the_later_hash(self):
         """The first request saves its password first, but finishes last."""
         def first(request):
-            def second(twin):
-                twin.user.pk
+            def second(duplicate):
+                duplicate.user.pk
                 context.run(change_and_stay, request)
-                change_and_stay(twin)
+                change_and_stay(duplicate)
                 return HttpResponse()
 
             request.user.pk

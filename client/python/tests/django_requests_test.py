@@ -308,8 +308,8 @@ class SwitchFromTheDatabase(DjangoCase):
     def test_session_can_be_copied_and_pickled(self):
         session = SessionStore(self.old_key(db))
         session["cart"] += 1
-        for twin in (copy.deepcopy(session), pickle.loads(pickle.dumps(session))):
-            twin.save()
+        for clone in (copy.deepcopy(session), pickle.loads(pickle.dumps(session))):
+            clone.save()
             self.assertEqual(stored(session.session_key)["cart"], 4)
 
     def test_migration_is_not_repeated_after_a_transaction_rollback(self):

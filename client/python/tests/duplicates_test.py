@@ -38,7 +38,7 @@ class CoreTest(StoreCase, unittest.TestCase):
     def revoke(self):
         in_another_request(self.room.end_all_devices, "ana")
 
-    def test_twin_merges_its_changes(self):
+    def test_duplicate_merges_its_changes(self):
         old = self.cookie()
         first, second = self.open(old), self.open(old)
         for number, each in enumerate((first, second)):
@@ -47,7 +47,7 @@ class CoreTest(StoreCase, unittest.TestCase):
         self.assertEqual(first.commit(), second.commit())
         self.assertEqual(self.open(first.id).data, {"cart": 3, "key0": 1, "key1": 1})
 
-    def test_logins_are_no_twins_with_another_path_or_without_a_secret(self):
+    def test_logins_are_no_duplicates_with_another_path_or_without_a_secret(self):
         for secret, path in (("of the tests", "/other"), (None, "/login")):
             self.sessions = Sessions(self.client, self._testMethodName, secret=secret)
             old = self.cookie()
@@ -74,14 +74,14 @@ class CoreTest(StoreCase, unittest.TestCase):
 
     def test_login_with_a_superseded_id_replaces_that_id(self):
         old = self.cookie("ana")
-        twins = self.open(old), self.open(old)
+        duplicates = self.open(old), self.open(old)
         self.open(old).renew()
-        for each in twins:
+        for each in duplicates:
             each.reauth()
         tab = self.open(old, "/")
         tab.data["flash"] = "Please log in"
-        self.assertEqual((tab.commit(), twins[0].id, len(self.room.devices("ana"))),
-                         (None, twins[1].id, 1))
+        self.assertEqual((tab.commit(), duplicates[0].id, len(self.room.devices("ana"))),
+                         (None, duplicates[1].id, 1))
 
     def test_derived_id_is_never_issued_again(self):
         self.policy("tombstone", 0)
@@ -93,7 +93,7 @@ class CoreTest(StoreCase, unittest.TestCase):
             slow.login("ana")
             self.assertNotEqual(slow.id, first.id)
 
-    def test_twin_that_began_before_a_revocation_is_refused(self):
+    def test_duplicate_that_began_before_a_revocation_is_refused(self):
         old = self.cookie()
         with begun_earlier():
             thief = self.open(old)
@@ -104,7 +104,7 @@ class CoreTest(StoreCase, unittest.TestCase):
             thief.login("ana")
         self.assertIsNone(thief.commit())
 
-    def test_twin_is_not_refused_by_the_first_requests_revocation(self):
+    def test_duplicate_is_not_refused_by_the_first_requests_revocation(self):
         for user, old in (("ana", self.cookie("ana")), ("bob", self.cookie())):
             with begun_earlier():
                 first = self.open(old)
@@ -117,12 +117,12 @@ class CoreTest(StoreCase, unittest.TestCase):
     def test_interleaved_password_changes_leave_one_device(self):
         old = self.cookie("ana")
         with begun_earlier():
-            twins = self.open(old), self.open(old)
-            twins[0].end_other_devices()
-        twins[1].end_other_devices()
-        for each in twins:
+            duplicates = self.open(old), self.open(old)
+            duplicates[0].end_other_devices()
+        duplicates[1].end_other_devices()
+        for each in duplicates:
             each.reauth()
-        self.assertEqual((twins[0].id, len(self.room.devices("ana"))), (twins[1].id, 1))
+        self.assertEqual((duplicates[0].id, len(self.room.devices("ana"))), (duplicates[1].id, 1))
 
     def test_password_change_ends_a_thief_who_logs_in_with_the_same_cookie(self):
         old = self.cookie("ana")
@@ -173,17 +173,18 @@ class CoreTest(StoreCase, unittest.TestCase):
         self.assertRaises(RuntimeError, socket.save)
         self.assertEqual((socket.user, self.open(owner.id).data), (None, {"cart": 3}))
 
-    def test_twins_and_stand_ins_work_across_shards(self):
+    def test_duplicates_and_placeholders_work_across_shards(self):
         client = self.enterContext(redis.Redis("127.0.0.1", self.enterContext(Shards()).port))
         self.sessions = Sessions(client, "shop", secret="of the tests")
         for user in map(str, range(12)):
             old = self.cookie()
-            twins = self.open(old), self.open(old)
-            for each in twins:
+            duplicates = self.open(old), self.open(old)
+            for each in duplicates:
                 if int(user) % 2:
                     each.logout()
                 each.login(user)
-            self.assertEqual((twins[0].id, len(twins[0].devices())), (twins[1].id, 1))
+            self.assertEqual((duplicates[0].id, len(duplicates[0].devices())),
+                             (duplicates[1].id, 1))
 
 
 class FlaskTest(FlaskCase):
@@ -191,7 +192,7 @@ class FlaskTest(FlaskCase):
         self.cookies = dict(cookies)
         return self.visit(action)
 
-    def test_login_after_clear_is_safe_from_twins_and_late_requests(self):
+    def test_login_after_clear_is_safe_from_duplicates_and_late_requests(self):
         def log_in():
             flask.session.clear()
             flask.session["_user_id"] = "ana"
@@ -248,12 +249,12 @@ class DjangoTest(DjangoCase):
             lambda: tab.get("/", view=lambda request: action(request) or HttpResponse()))
         return getattr(response.cookies.get("sessionid"), "value", None)
 
-    def test_twin_can_finish_between_the_two_steps_of_the_first_login(self):
+    def test_duplicate_can_finish_between_the_two_steps_of_the_first_login(self):
         def first(request):
-            def second(twin):
-                twin.session.get("cart")
+            def second(duplicate):
+                duplicate.session.get("cart")
                 request.session.cycle_key()
-                auth.login(twin, ANA)
+                auth.login(duplicate, ANA)
 
             request.session.get("cart")
             keys.append(self.in_tab(self.key, second))
@@ -281,7 +282,7 @@ class DjangoTest(DjangoCase):
                         create, auth.logout, lambda request: request.session.get("cart"))],
                         [None] * 3)
 
-    def test_server_error_in_a_twin_leaves_the_first_login(self):
+    def test_server_error_in_a_duplicate_leaves_the_first_login(self):
         self.fill_cart()
         old = self.key
         self.log_in()
@@ -289,7 +290,7 @@ class DjangoTest(DjangoCase):
             old, lambda request: auth.login(request, ANA) or HttpResponse(status=500)))
         self.assert_sees(ANA, 3)
 
-    def test_login_by_a_middleware_is_no_twin(self):
+    def test_login_by_a_middleware_is_no_duplicate(self):
         self.fill_cart()
         old = self.key
         self.log_in()
