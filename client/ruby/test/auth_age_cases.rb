@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-require_relative "twin_cases"
+require_relative "duplicate_login_cases"
 
 # Tests how a login tells the server when its request began.
 module AuthAgeCases
@@ -42,7 +42,7 @@ module AuthAgeCases
     assert_match(/REVOKED.*begin_login/, log)
   end
 
-  TwinCases::LOGINS.each do |name, form|
+  DuplicateLoginCases::LOGINS.each do |name, form|
     define_method("test_login_from_before_a_revocation_joins_no_later_login_with_#{name}") do
       with_secret
       # The server takes a request to be younger by the time that its command was under way.

@@ -75,7 +75,7 @@ module Browsing
 
   def version = Cloakroom::Session::Client.pairs(@client.call("SESSION.GET", @cookie))["version"]
 
-  def policy(*words) = @client.call("SESSION.POLICY", @client.namespace, "SET", *words)
+  def policy(*args) = @client.call("SESSION.POLICY", @client.namespace, "SET", *args)
 
   def advance(seconds) = @client.call("TEST.ADVANCE", seconds * 1000)
 
@@ -84,9 +84,9 @@ module Browsing
   # During the block, any command that contains a key of +errors+ fails with the corresponding error.
   def refusing(errors, &block)
     real = @redis.method(:call)
-    picky = lambda do |*words|
-      error = errors.values_at(*words).compact.first
-      error ? raise(Redis::CommandError, error) : real.call(*words)
+    picky = lambda do |*args|
+      error = errors.values_at(*args).compact.first
+      error ? raise(Redis::CommandError, error) : real.call(*args)
     end
     @redis.stub(:call, picky, &block)
   end

@@ -41,13 +41,13 @@ module DeviseSteps
   def refusing_secrets(error, &block)
     store = @laptop.request.env["cloakroom"].client.connection
     real = store.method(:insist)
-    picky = lambda do |*words, **options|
-      words.first.match?(/REMEMBER|RESUME|FORGET/) ? raise(Redis::CommandError, error) : real.call(*words, **options)
+    picky = lambda do |*args, **options|
+      args.first.match?(/REMEMBER|RESUME|FORGET/) ? raise(Redis::CommandError, error) : real.call(*args, **options)
     end
     store.stub(:insist, picky, &block)
   end
 
-  def end_an_unmarked_device
+  def end_an_unlinked_device
     @client.end_device(@user.id, @client.call("SESSION.CREATE", "site", @user.id).to_a.flatten[3])
   end
 

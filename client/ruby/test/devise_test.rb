@@ -95,7 +95,7 @@ class DeviseTest < Minitest::Test
     early, late = Array.new(2) { remembered_elsewhere }
     @client.end_device(@user.id, handles.first)
     assert_predicate early, :in?
-    end_an_unmarked_device
+    end_an_unlinked_device
     assert_equal [false, true], [late.in?, early.restart.in?]
     assert_equal ["revoked"], @client.ended(@user.id).map(&:reason).uniq
   end

@@ -9,8 +9,8 @@ module FaultCases
   # The server executes the command, and the first +count+ replies are lost.
   def losing(command, count, &block)
     real = @redis.method(:call)
-    lossy = lambda do |*words|
-      real.call(*words).tap { raise Redis::TimeoutError if words.first == command && (count -= 1) >= 0 }
+    lossy = lambda do |*args|
+      real.call(*args).tap { raise Redis::TimeoutError if args.first == command && (count -= 1) >= 0 }
     end
     @redis.stub(:call, lossy, &block)
   end

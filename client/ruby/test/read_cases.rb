@@ -14,9 +14,9 @@ module ReadCases
   def with_an_old_server
     real = @redis.method(:call)
     sent = []
-    old = lambda do |*words|
-      sent << words
-      words.include?("JOINED") ? raise(Redis::CommandError, "ERR unknown option 'JOINED'") : real.call(*words)
+    old = lambda do |*args|
+      sent << args
+      args.include?("JOINED") ? raise(Redis::CommandError, "ERR unknown option 'JOINED'") : real.call(*args)
     end
     @redis.stub(:call, old) { yield sent }
   end
@@ -45,7 +45,7 @@ module ReadCases
     site = middleware(nil)
     with_an_old_server do |sent|
       2.times { assert_equal({ USER => [[7], "salt"], "é" => "\xFF".b }, site.find_session(nil, @cookie).last) }
-      assert_equal([true, false, false], sent.map { |words| words.include?("JOINED") })
+      assert_equal([true, false, false], sent.map { |args| args.include?("JOINED") })
     end
   end
 
@@ -57,7 +57,7 @@ module ReadCases
       Process.stub(:clock_gettime, Process.clock_gettime(Process::CLOCK_MONOTONIC) + 61) do
         assert_nil @client.reader.read("a" * 32)
       end
-      assert_equal(2, sent.count { |words| words.include?("JOINED") })
+      assert_equal(2, sent.count { |args| args.include?("JOINED") })
     end
   end
 end

@@ -15,8 +15,8 @@ class RedisClient
 
   def with = yield(self)
 
-  def call(*words)
-    @redis.call(*words)
+  def call(*args)
+    @redis.call(*args)
   rescue Redis::CommandError => e
     raise CommandError, e.message
   end

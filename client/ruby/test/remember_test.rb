@@ -9,11 +9,11 @@ module OlderRememberCases
 
   def elements(browser) = browser.run { cookies.signed[COOKIE] }
 
-  # Returns a browser whose cookie is tied as by version 0.5.0.
-  def tied_by_mark = refusing_secrets(OLD_SERVER) { device.log_in(@user) }
+  # Returns a browser whose cookie is linked as by version 0.5.0.
+  def linked_without_secret = refusing_secrets(OLD_SERVER) { device.log_in(@user) }
 
   def test_cookie_without_a_secret_gets_one_at_its_next_login
-    [tied_by_mark, remembered_elsewhere].each do |browser|
+    [linked_without_secret, remembered_elsewhere].each do |browser|
       assert_predicate browser.restart, :in?
       before = handles.sort
       assert_equal [5, true, before], [elements(browser).size, browser.restart.in?, handles.sort]
@@ -34,13 +34,13 @@ module OlderRememberCases
   end
 
   def test_cookie_without_a_secret_survives_its_own_end_other_devices
-    phone = tied_by_mark
+    phone = linked_without_secret
     2.times { phone.restart.run { |cloakroom| current_user && cloakroom.end_other_devices } }
     assert_equal [true, 1], [phone.restart.in?, handles.size]
   end
 
   def test_cookie_without_a_secret_can_log_its_device_out
-    phone = tied_by_mark
+    phone = linked_without_secret
     copy = phone.copy(COOKIE)
     phone.restart.run { reset_session.nil? }
     assert_equal [false, 1], [copy.in?, handles.size]
@@ -104,10 +104,10 @@ class RememberTest < Minitest::Test
     end
   end
 
-  def test_resuming_keeps_the_data_of_a_visitor
+  def test_resuming_keeps_the_data_of_an_anonymous_session
     @laptop.restart.run { session[:cart] = 1 }
-    visitor = @laptop.copy("sid")
-    assert_equal [true, 1, false], [@laptop.in?, @laptop.run { session[:cart] }, visitor.in?]
+    anonymous = @laptop.copy("sid")
+    assert_equal [true, 1, false], [@laptop.in?, @laptop.run { session[:cart] }, anonymous.in?]
   end
 
   def test_server_error_leaves_the_cookie_valid

@@ -52,7 +52,7 @@ module ScopeCases
     log_in_both
     real = @redis.method(:call)
     sent = []
-    @redis.stub(:call, ->(*words) { (sent << words.first) && real.call(*words) }) { data }
+    @redis.stub(:call, ->(*args) { (sent << args.first) && real.call(*args) }) { data }
     assert_equal ["SESSION.GET"], sent
   end
 end

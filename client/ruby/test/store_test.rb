@@ -5,6 +5,7 @@ require_relative "address_cases"
 require_relative "auth_age_cases"
 require_relative "by_id_cases"
 require_relative "data_cases"
+require_relative "duplicate_login_cases"
 require_relative "fault_cases"
 require_relative "grace_cases"
 require_relative "id_cases"
@@ -17,7 +18,6 @@ require_relative "nesting_cases"
 require_relative "read_cases"
 require_relative "response_cases"
 require_relative "scope_cases"
-require_relative "twin_cases"
 require_relative "update_cases"
 require_relative "update_race_cases"
 require_relative "user_cases"
@@ -26,9 +26,9 @@ require_relative "cable_test"
 require_relative "password_test"
 require_relative "remember_test"
 
-CASES = [AddressCases, AuthAgeCases, ByIdCases, DataCases, FaultCases, GraceCases, IdCases, LateCases, LifetimeCases,
-         LoginCases, LogoutCases, MigrationCases, NestingCases, ReadCases, ResponseCases, ScopeCases, TwinCases,
-         UpdateCases, UpdateRaceCases, UserCases].freeze
+CASES = [AddressCases, AuthAgeCases, ByIdCases, DataCases, DuplicateLoginCases, FaultCases, GraceCases, IdCases,
+         LateCases, LifetimeCases, LoginCases, LogoutCases, MigrationCases, NestingCases, ReadCases, ResponseCases,
+         ScopeCases, UpdateCases, UpdateRaceCases, UserCases].freeze
 
 # Runs the shared cases against the Rack store.
 class RackTest < Minitest::Test

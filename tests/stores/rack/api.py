@@ -102,11 +102,11 @@ def users(session: dict[str, typing.Any]) -> set[str]:
 def deleted_by_logouts(calls: Calls, session: dict[str, typing.Any]) -> set[str]:
     """Without a scope, Warden deletes the keys of those that the request has used, and clears."""
     used, gone = set(), set()
-    for name, *words in calls:
+    for name, *args in calls:
         if name in ("login", "user", "note"):
-            used.add(words[name == "login"])
+            used.add(args[name == "login"])
         elif name == "logout":
-            gone |= {key for scope in words or used if f"warden.user.{scope}.key" in session
+            gone |= {key for scope in args or used if f"warden.user.{scope}.key" in session
                      for key in CHANGES[name](scope)}
     return gone
 

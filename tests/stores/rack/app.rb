@@ -112,8 +112,8 @@ end
 
 mode = ENV.fetch("STORE_MODE")
 url = "redis://127.0.0.1:#{ENV.fetch("STORE_PORT")}/0"
-link = { url: url, timeout: Integer(ENV.fetch("STORE_TIMEOUT_MS")) / 1000.0 }
-link[:reconnect_attempts] = 0 if ENV["STORE_CLIENT"] == "no-retries"
+client_options = { url: url, timeout: Integer(ENV.fetch("STORE_TIMEOUT_MS")) / 1000.0 }
+client_options[:reconnect_attempts] = 0 if ENV["STORE_CLIENT"] == "no-retries"
 app = Rack::Builder.app do
   cookie = { key: "sid", expire_after: 14 * 86_400 }
   use Calls::ErrorPage
@@ -126,7 +126,8 @@ app = Rack::Builder.app do
     require "rack/session/redis"
     use Rack::Session::Redis, redis_server: "#{url}/rack:session", **cookie
   else
-    redis = ENV["STORE_CLIENT"] == "connection_pool" ? ConnectionPool.new(size: 8) { Redis.new(link) } : Redis.new(link)
+    connect = -> { Redis.new(client_options) }
+    redis = ENV["STORE_CLIENT"] == "connection_pool" ? ConnectionPool.new(size: 8) { connect.call } : connect.call
     switch = { keep: mode == "keep", since: Time.at(0, ENV["SWITCHED_AT"].to_i, :millisecond) } if mode != "cloakroom"
     use Rack::Session::Cloakroom, redis: redis, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch, **cookie,
                                   secret: "a secret that is only for tests, never for a site"

@@ -5,7 +5,7 @@ require "puma/configuration"
 require "puma/server"
 
 module ApplicationCable
-  # Accepts visitors too.
+  # Accepts anonymous sessions too.
   class Connection < ActionCable::Connection::Base
     include Cloakroom::Session::Cable
 

@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # Performs the writes that Core has decided on. It owns the request's Record, which a login or logout may exchange
+    # Performs the writes that Core has decided on. It owns the request's Record, which a login or logout may swap
     # for another one, and the SessionSettings that go with it.
     #
     # In all methods, +wanted+ is the complete set of fields that the application wants the session to have.

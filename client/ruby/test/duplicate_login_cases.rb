@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 # Tests forms that are sent twice and ids that were just replaced, with the ways to log in that only Rack has.
-module TwinCases
+module DuplicateLoginCases
   include Browsing
 
   LOGINS = {
@@ -26,7 +26,7 @@ module TwinCases
   end
 
   LOGINS.each do |name, form|
-    define_method("test_twins_make_one_device_with_#{name}") do
+    define_method("test_duplicate_logins_make_one_device_with_#{name}") do
       with_secret
       policy("max", 1, "on-limit", "reject", "on-reuse", "revoke")
       [method(:fill_cart), method(:log_in)].product([true, false]) do |start, overlap|
@@ -46,7 +46,7 @@ module TwinCases
     end
   end
 
-  def test_twin_login_works_after_its_first_attempt_has_failed
+  def test_duplicate_login_works_after_its_first_attempt_has_failed
     with_secret
     [LOGINS[:an_early_save], proc { |session| session[USER] = 8 }].each do |form|
       @cookie = nil
@@ -57,7 +57,7 @@ module TwinCases
     end
   end
 
-  def test_twin_that_fails_leaves_the_first_login
+  def test_duplicate_login_that_fails_leaves_the_first_login
     with_secret
     old = fill_cart
     visit(&LOGINS[:an_early_save])
@@ -65,7 +65,7 @@ module TwinCases
     assert_equal 8, data[USER]
   end
 
-  def test_twin_must_have_checked_a_credential
+  def test_duplicate_login_must_have_checked_a_credential
     with_secret
     log_in
     assert_raises(Cloakroom::Session::NoSession) do
@@ -74,18 +74,18 @@ module TwinCases
     assert_equal 1, handles.size
   end
 
-  def test_twins_need_a_secret_and_leave_each_other_alone_without_one
+  def test_duplicate_logins_need_a_secret_and_leave_each_other_alone_without_one
     log_in
     ids = send_twice(true) { |_, cloakroom| cloakroom.reauth }
     assert_equal [2, [[USER]] * 2], [ids.uniq.size, ids.map { |id| data(id).keys }]
   end
 
-  def test_twin_is_found_on_a_server_without_noreuse_for_rotations
+  def test_duplicate_login_is_found_on_a_server_without_noreuse_for_rotations
     with_secret
     log_in
     real = @redis.method(:call)
-    old = lambda do |*words|
-      next real.call(*words) unless words.first == "SESSION.ROTATE" && words.include?("NOREUSE")
+    old = lambda do |*args|
+      next real.call(*args) unless args.first == "SESSION.ROTATE" && args.include?("NOREUSE")
 
       raise Redis::CommandError, "ERR unknown option 'NOREUSE'"
     end
