@@ -70,21 +70,34 @@ final class Listings {
   /** Chooses the devices that the caller is to see, and the id of each. */
   private Map<String, Device> devicesById(String user, List<Device> devices) {
     boolean hidesOwnId = hasStableIds.getAsBoolean();
-    boolean hasRememberedDevices = backend.rememberedDevices().isUsed();
     // Walking the stack is slow, so the caller is identified only where that makes a difference.
-    boolean isForLimit = (hidesOwnId || hasRememberedDevices) && isCalledBy(SESSION_LIMIT);
+    boolean callerMatters = hidesOwnId || backend.rememberedDevices().isUsed();
+    if (callerMatters && isCalledBy(SESSION_LIMIT)) {
+      return devicesForSessionLimit(user, devices);
+    }
     Map<String, Device> byId = new LinkedHashMap<>();
     for (Device device : devices) {
-      if (device.current() && (isForLimit || !hidesOwnId)) {
-        byId.put(RequestState.current().ownSession.stored().id(), device);
-        continue;
-      }
+      boolean hasRealId = device.current() && !hidesOwnId;
+      byId.put(hasRealId ? ownId() : new ListedId(user, device.handle()).toString(), device);
+    }
+    return byId;
+  }
+
+  private Map<String, Device> devicesForSessionLimit(String user, List<Device> devices) {
+    Map<String, Device> byId = new LinkedHashMap<>();
+    for (Device device : devices) {
       var listed = new ListedId(user, device.handle());
-      if (!isForLimit || countsTowardLimit(listed)) {
+      if (device.current()) {
+        byId.put(ownId(), device);
+      } else if (countsTowardLimit(listed)) {
         byId.put(listed.toString(), device);
       }
     }
     return byId;
+  }
+
+  private static String ownId() {
+    return RequestState.current().ownSession.stored().id();
   }
 
   /** Spring's limit counts neither a timed-out remembered device nor the one that is logging in. */
