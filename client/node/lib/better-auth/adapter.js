@@ -12,11 +12,24 @@ const { matcher, unsupported, valuesOf } = require('./where');
 const usersOf = ({ where }) => where?.length === 1 && valuesOf(where, 'userId');
 
 /** @param {Promise<number>[]} counts */
-const total = async (counts) => (await Promise.all(counts)).reduce((sum, count) => sum + count, 0);
+async function total(counts) {
+  const results = await Promise.all(counts);
+  return results.reduce((sum, count) => sum + count, 0);
+}
 
 /** @param {Row} row @param {string[]} [names] */
 const selected = (row, names) => (
   names?.length ? Object.fromEntries(names.map((name) => [name, row[name]])) : row);
+
+/** @param {{field: string, direction?: string}} sortBy @returns {(a: Row, b: Row) => number} */
+function comparing({ field, direction }) {
+  const sign = direction === 'desc' ? -1 : 1;
+  return (a, b) => sign * (Number(a[field] > b[field]) - Number(b[field] > a[field]));
+}
+
+/** Reads a user from the database. @param {any} adapter @param {unknown} id */
+const findUser = (adapter, id) => (
+  adapter.findOne({ model: 'user', where: [{ field: 'id', value: id }] }));
 
 /** @param {any} user */
 const sinceOf = (user) => user?.createdAt && String(Number(new Date(user.createdAt)));
@@ -59,7 +72,7 @@ class SessionModel {
   }
 
   /**
-   * Patches the adapter in place, because Better Auth ties its schema checks to that object.
+   * Patches the adapter in place, because Better Auth keys its schema checks by that object.
    * @param {any} adapter
    */
   takeOver(adapter) {
@@ -67,8 +80,10 @@ class SessionModel {
     this.#adapters.add(adapter);
     for (const [name, call] of Object.entries(this.#calls(adapter))) {
       const original = adapter[name]?.bind(adapter);
-      adapter[name] = async (/** @type {Query} */ query) => (
-        query.model === 'session' ? call(query) : original(query));
+      adapter[name] = async (/** @type {Query} */ query) => {
+        if (query.model === 'session') return call(query);
+        return original(query);
+      };
     }
     const transaction = adapter.transaction?.bind(adapter);
     if (transaction) {
@@ -80,87 +95,118 @@ class SessionModel {
 
   /** @param {any} adapter @returns {Record<string, (query: Query) => Promise<unknown>>} */
   #calls(adapter) {
-    const rows = this.#rows;
-    const findUser = (/** @type {unknown} */ value) => (
-      adapter.findOne({ model: 'user', where: [{ field: 'id', value }] }));
-    const remove = async (/** @type {Row[]} */ found) => (
-      (await Promise.all(found.map((row) => rows.delete(row)))).filter(Boolean).length);
-    /**
-     * Finds sessions, omitting those of deleted users. Ends sessions whose user id has been reused.
-     * @param {Query} query @param {boolean} [takesReferences] @returns {Promise<Row[]>}
-     */
-    const find = async (query, takesReferences) => {
-      const found = await this.#find(query, takesReferences);
-      const ids = [...new Set(found.map(({ userId }) => userId))];
-      const users = new Map();
-      for (const id of ids) users.set(id, await findUser(id));
-      const isOutdated = (/** @type {Row} */ { userId, [USER_SINCE]: since }) => (
-        since && users.get(userId) && since !== sinceOf(users.get(userId)));
-      await remove(found.filter(isOutdated));
-      return found.flatMap((row) => {
-        const user = users.get(row.userId);
-        if (!user || isOutdated(row)) return [];
-        return query.join?.user ? { ...row, user } : row;
-      });
-    };
     const refuse = (/** @type {string} */ name) => () => Promise.reject(unsupported(`run ${name}`));
-
     return {
-      create: async ({ data, select }) => {
-        const bound = { ...data, [USER_SINCE]: sinceOf(await findUser(data.userId)) };
-        const retry = async (/** @type {unknown} */ error) => {
-          if (!hasCode(error, 'SESSLIMIT')) throw error;
-          // Remove stale sessions that count towards the session limit, then retry. `find` ends
-          // those left by an earlier user with the same id. Expired sessions must be removed too:
-          // if `expiresAt` was shortened without the token, the server still has the old timeout.
-          const found = await find({ where: [{ field: 'userId', value: data.userId }] });
-          await remove(found.filter(hasExpired));
-          return rows.create(bound);
-        };
-        return selected(await rows.create(bound).catch(retry).catch(explainRefusal), select);
-      },
+      create: (query) => this.#create(adapter, query),
       findOne: async (query) => {
-        const [row] = await find(query);
+        const [row] = await this.#findWithUsers(adapter, query);
         return row ? selected(row, query.select) : null;
       },
-      findMany: async (query) => {
-        const { sortBy, offset = 0, limit = Infinity, join } = query;
-        // Accept a public session id as a token only if the query has no join: Better Auth joins
-        // when it authenticates, but not when it reads a row to delete it.
-        const found = await find(query, !join);
-        const sign = sortBy?.direction === 'desc' ? -1 : 1;
-        const isAfter = (/** @type {Row} */ a, /** @type {Row} */ b) => (
-          Number(a[sortBy.field] > b[sortBy.field]));
-        if (sortBy) found.sort((a, b) => sign * (isAfter(a, b) - isAfter(b, a)));
-        return found.slice(offset, offset + limit).map((row) => selected(row, query.select));
+      findMany: (query) => this.#findMany(adapter, query),
+      count: async (query) => {
+        const found = await this.#findWithUsers(adapter, query);
+        return found.length;
       },
-      count: async (query) => (await find(query)).length,
-      update: async (query) => (query.where?.length && (await this.#update(query))[0]) || null,
-      updateMany: async (query) => {
-        const users = usersOf(query);
-        if (!users || !rows.suitsAll(query.update)) return (await this.#update(query)).length;
-        return total(users.map((user) => rows.updateOfUser(user, query.update)))
-          .finally(() => this.#listings.clear());
+      update: async (query) => {
+        if (!query.where?.length) return null;
+        const [row] = await this.#update(query);
+        return row ?? null;
       },
-      delete: async (query) => void await remove((await this.#find(query, true)).slice(0, 1)),
-      deleteMany: async (query) => {
-        const users = usersOf(query);
-        if (!users) return remove(await this.#find(query, true));
-        return total(users.map((user) => rows.deleteOfUser(user)));
+      updateMany: (query) => this.#updateMany(query),
+      delete: async (query) => {
+        const found = await this.#find(query, { takesReferences: true });
+        await this.#remove(found.slice(0, 1));
       },
+      deleteMany: (query) => this.#deleteMany(query),
       consumeOne: refuse('consumeOne'),
       incrementOne: refuse('incrementOne'),
     };
   }
 
+  /** @param {any} adapter @param {Query} query */
+  async #create(adapter, { data, select }) {
+    const user = await findUser(adapter, data.userId);
+    const bound = { ...data, [USER_SINCE]: sinceOf(user) };
+    const retry = async (/** @type {unknown} */ error) => {
+      if (!hasCode(error, 'SESSLIMIT')) throw error;
+      // Remove stale sessions that count towards the session limit, then retry. The search ends
+      // those left by an earlier user with the same id. Expired sessions must be removed too: if
+      // `expiresAt` was shortened without the token, the server still has the old timeout.
+      const where = [{ field: 'userId', value: data.userId }];
+      const found = await this.#findWithUsers(adapter, { where });
+      await this.#remove(found.filter(hasExpired));
+      return this.#rows.create(bound);
+    };
+    const row = await this.#rows.create(bound).catch(retry).catch(explainRefusal);
+    return selected(row, select);
+  }
+
+  /** @param {any} adapter @param {Query} query */
+  async #findMany(adapter, query) {
+    const { sortBy, offset = 0, limit = Infinity, join } = query;
+    // Accept a public session id as a token only if the query has no join: Better Auth joins when
+    // it authenticates, but not when it reads a row to delete it.
+    const found = await this.#findWithUsers(adapter, query, { takesReferences: !join });
+    if (sortBy) found.sort(comparing(sortBy));
+    return found.slice(offset, offset + limit).map((row) => selected(row, query.select));
+  }
+
+  /** @param {Query} query */
+  async #updateMany(query) {
+    const users = usersOf(query);
+    if (users && this.#rows.suitsAll(query.update)) {
+      return total(users.map((user) => this.#rows.updateOfUser(user, query.update)))
+        .finally(() => this.#listings.clear());
+    }
+    const changed = await this.#update(query);
+    return changed.length;
+  }
+
+  /** @param {Query} query */
+  async #deleteMany(query) {
+    const users = usersOf(query);
+    if (users) return total(users.map((user) => this.#rows.deleteOfUser(user)));
+    const found = await this.#find(query, { takesReferences: true });
+    return this.#remove(found);
+  }
+
+  /** Ends sessions, and resolves to how many existed. @param {Row[]} rows */
+  async #remove(rows) {
+    const existed = await Promise.all(rows.map((row) => this.#rows.delete(row)));
+    return existed.filter(Boolean).length;
+  }
+
+  /**
+   * Finds sessions, omitting those of deleted users. Ends sessions whose user id has been reused.
+   * @param {any} adapter @param {Query} query @param {{takesReferences?: boolean}} [options]
+   * @returns {Promise<Row[]>}
+   */
+  async #findWithUsers(adapter, query, options) {
+    const found = await this.#find(query, options);
+    const users = new Map();
+    for (const id of new Set(found.map(({ userId }) => userId))) {
+      users.set(id, await findUser(adapter, id));
+    }
+    const isOutdated = (/** @type {Row} */ { userId, [USER_SINCE]: since }) => (
+      since && users.get(userId) && since !== sinceOf(users.get(userId)));
+    await this.#remove(found.filter(isOutdated));
+    return found.flatMap((row) => {
+      const user = users.get(row.userId);
+      if (!user || isOutdated(row)) return [];
+      return query.join?.user ? { ...row, user } : row;
+    });
+  }
+
   /** Updates the matching sessions, and resolves to the changed rows. @param {Query} query */
   async #update({ where: given = [], update }) {
     const where = await this.#tokensAsIds(given);
-    const found = await this.#find({ where }, true);
+    const found = await this.#find({ where }, { takesReferences: true });
     for (const row of found) checkChanges(row, update);
-    const changed = await Promise.all(found.map((row) => (row.token === row.id
-      ? this.#rows.updateListed(row, update, matcher(where))
-      : this.#rows.update(row.token, update))));
+    const changed = await Promise.all(found.map((row) => {
+      const isListed = row.token === row.id;
+      if (isListed) return this.#rows.updateListed(row, update, matcher(where));
+      return this.#rows.update(row.token, update);
+    }));
     this.#listings.clear();
     return changed.filter(Boolean);
   }
@@ -171,44 +217,65 @@ class SessionModel {
    * @param {Clause[]} where @returns {Promise<Clause[]>}
    */
   #tokensAsIds(where) {
-    const idOf = async (/** @type {unknown} */ token) => (
-      (await this.#rows.withToken(token))?.id ?? token);
+    const idOf = async (/** @type {unknown} */ token) => {
+      const row = await this.#rows.withToken(token);
+      return row?.id ?? token;
+    };
     return Promise.all(where.map(async (clause) => {
       const { field, value, operator = 'eq' } = clause;
       if (field !== 'token' || valuesOf([clause], field)) return clause;
       if (!/^(eq|ne|in|not_in)$/.test(operator)) throw unsupported(`use ${operator} on the token`);
-      const ids = await (Array.isArray(value) ? Promise.all(value.map(idOf)) : idOf(value));
-      return { ...clause, field: 'id', value: ids };
+      const ids = await Promise.all([value].flat().map(idOf));
+      return { ...clause, field: 'id', value: Array.isArray(value) ? ids : ids[0] };
     }));
   }
 
   /**
    * Finds the sessions that match a query.
    * @param {Query} query
-   * @param {boolean} takesReferences whether a public session id is accepted in place of a token
+   * @param {{takesReferences?: boolean}} [options] whether a public session id is accepted in place
+   *   of a token
    */
-  async #find(query, takesReferences = false) {
+  async #find(query, { takesReferences = false } = {}) {
     const where = await this.#tokensAsIds(query.where ?? []);
     const matches = matcher(where);
-    const [tokens, ids, users] = ['token', 'id', 'userId'].map((name) => valuesOf(where, name));
-    /** @type {Promise<Row | Row[] | undefined>[]} */
-    const reads = tokens?.map((token) => (takesReferences && parseReference(token)
-      ? this.#withReference(token) : this.#rows.withToken(token)))
-      ?? ids?.map((id) => this.#withReference(id))
-      ?? users?.map((user) => this.#rows.ofUser(user))
-      ?? [this.#rows.all()];
-    const found = (await Promise.all(reads)).flatMap((each) => each ?? []);
-    return (await this.#rows.withColumns(found, where.map(({ field }) => field))).filter(matches);
+    const results = await Promise.all(this.#readCandidates(where, takesReferences));
+    const found = results.flatMap((each) => each ?? []);
+    const rows = await this.#rows.withColumns(found, where.map(({ field }) => field));
+    return rows.filter(matches);
+  }
+
+  /**
+   * Starts the cheapest reads that find every session which the clauses can match.
+   * @param {Clause[]} where @param {boolean} takesReferences
+   * @returns {Promise<Row | Row[] | undefined>[]}
+   */
+  #readCandidates(where, takesReferences) {
+    const tokens = valuesOf(where, 'token');
+    if (tokens) {
+      return tokens.map((token) => {
+        if (takesReferences && parseReference(token)) return this.#withReference(token);
+        return this.#rows.withToken(token);
+      });
+    }
+    const ids = valuesOf(where, 'id');
+    if (ids) return ids.map((id) => this.#withReference(id));
+    const users = valuesOf(where, 'userId');
+    if (users) return users.map((user) => this.#rows.ofUser(user));
+    return [this.#rows.all()];
   }
 
   /** @param {unknown} id */
   async #withReference(id) {
     const user = parseReference(id)?.user;
     if (!user) return undefined;
-    const listing = this.#listings.get(user)
-      ?? this.#rows.ofUser(user).finally(() => this.#listings.delete(user));
-    this.#listings.set(user, listing);
-    return (await listing).find((row) => row.id === id);
+    let listing = this.#listings.get(user);
+    if (!listing) {
+      listing = this.#rows.ofUser(user).finally(() => this.#listings.delete(user));
+      this.#listings.set(user, listing);
+    }
+    const rows = await listing;
+    return rows.find((row) => row.id === id);
   }
 }
 

@@ -40,9 +40,10 @@ function acceptReferences(context) {
       const user = context.session && parseReference(token)?.user;
       if (!user) return internal.findSession(token);
       referToOwn();
-      const session = (await internal.listSessions(user)).find((/** @type {any} */ { id }) => (
-        id === token));
-      return session ? { session, user: await internal.findUserById(user) } : null;
+      const listed = await internal.listSessions(user);
+      const session = listed.find((/** @type {any} */ { id }) => id === token);
+      if (!session) return null;
+      return { session, user: await internal.findUserById(user) };
     },
   };
 }
@@ -55,8 +56,10 @@ function ignoreReferences(context) {
   const { internalAdapter: internal } = context;
   context.internalAdapter = {
     ...internal,
-    deleteSession: async (/** @type {string} */ token) => (
-      parseReference(token) ? undefined : internal.deleteSession(token)),
+    async deleteSession(/** @type {string} */ token) {
+      if (parseReference(token)) return undefined;
+      return internal.deleteSession(token);
+    },
   };
 }
 
@@ -83,10 +86,13 @@ async function isTrusted(internal, cookies, user) {
  */
 function exemptFromLimit(context, { path, headers }) {
   const { internalAdapter: internal } = context;
-  const isExempt = async (/** @type {string} */ user) => (path.startsWith('/two-factor/')
-    ? context.session?.user.id === user
-    : (await internal.findUserById(user))?.twoFactorEnabled
-      && !await isTrusted(internal, headers?.get('cookie') ?? '', user));
+  const isExempt = async (/** @type {string} */ user) => {
+    if (path.startsWith('/two-factor/')) return context.session?.user.id === user;
+    const found = await internal.findUserById(user);
+    if (!found?.twoFactorEnabled) return false;
+    const skipsSecondFactor = await isTrusted(internal, headers?.get('cookie') ?? '', user);
+    return !skipsSecondFactor;
+  };
   context.internalAdapter = {
     ...internal,
     /** @param {string} user @param {unknown} forget @param {object} data @param {unknown[]} rest */
@@ -102,7 +108,8 @@ function exemptFromLimit(context, { path, headers }) {
 function enterRequest(context, { path }) {
   const outer = currentScope();
   // A hook may call another endpoint, so nested requests share one record of revoked users.
-  const revoked = outer && (outer.revoked ??= new Map());
+  if (outer) outer.revoked ??= new Map();
+  const revoked = outer?.revoked;
   // Only a revocation after the hash was read concerns a login, whatever the caller did before.
   const running = PASSWORD_PATHS.includes(path) ? undefined : runningScope();
   const scope = running ?? { ...newScope(), revoked };

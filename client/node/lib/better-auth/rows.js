@@ -14,6 +14,7 @@ const { CloakroomError, counted, hasCode, pages, record, text } = require('../li
 /** @typedef {Record<string, any>} Columns Better Auth's attributes of each column */
 
 const SECONDS_MAX = 315360000;
+const NO_LIMIT = [0, 'EVICT']; // The arguments of the option MAX that let every login in.
 const DERIVED = ['id', 'token', 'userId'];
 /**
  * Maps columns to the plain-text metadata that device lists show.
@@ -65,6 +66,13 @@ function checkChanges(row, changes) {
   }
 }
 
+/** Returns a column's value. @param {Record<string, any>} stored @param {string} name */
+function storedValue(stored, name) {
+  const plain = DEVICE_META[name];
+  if (plain) return stored[plain] ?? null;
+  return JSON.parse(stored[`auth.${name}`] ?? 'null');
+}
+
 class Rows {
   #sessions;
   #columns;
@@ -76,7 +84,10 @@ class Rows {
   }
 
   /**
-   * Creates a session with a new token, because the token must hash to the user's slot.
+   * Logs in: creates a session with a new token, because the token must hash to the user's slot.
+   *
+   * After a lost reply, a PUT is repeated with the same token, and a CREATE is not. If the call
+   * fails, Better Auth sets no cookie, so the browser keeps what it had.
    * @param {Row} data
    */
   async create(data) {
@@ -85,12 +96,14 @@ class Rows {
       value === undefined || (required && value === null) ? valueOf(defaultValue) : value));
     values.push('IDLE', SECONDS_MAX, 'ABS', secondsUntil(data.expiresAt, Date.now()));
     let token = newId(user);
-    const limit = data[UNLIMITED] || data.impersonatedBy ? [0, 'EVICT'] : await this.#limitOf(user);
+    /** @type {(string | number)[] | undefined} */
+    let limit = NO_LIMIT;
+    if (!data[UNLIMITED] && !data.impersonatedBy) limit = await this.#limitOf(user);
     const login = data[SCOPE] && { user, scope: data[SCOPE] };
     // Only SESSION.CREATE accepts a limit. Otherwise use SESSION.PUT, which is safe to retry.
     if (limit) {
-      ({ token } = record(
-        await this.#sessions.issue('CREATE', [user, 'MAX', ...limit, ...values], login)));
+      const reply = await this.#sessions.issue('CREATE', [user, 'MAX', ...limit, ...values], login);
+      token = record(reply).token;
     } else {
       await this.#sessions.issue('PUT', [token, user, 'NX', ...values], login);
     }
@@ -125,7 +138,8 @@ class Rows {
   }
 
   /**
-   * Updates a session. Resolves to the changed row, or undefined if the session has ended.
+   * Updates a session. Resolves to the changed row, or to undefined if the session has ended, as
+   * after another request's logout. An update never creates a session.
    * @param {string} token @param {Row} changes
    */
   async update(token, changes) {
@@ -142,7 +156,10 @@ class Rows {
       throw error;
     }
     const row = await this.withToken(token);
-    return row ?? (hasExpired(changes) ? { ...await this.#decode(found, token), ...changes } : row);
+    if (row || !hasExpired(changes)) return row;
+    // The update has made the session expire. Better Auth still expects the changed row.
+    const before = await this.#decode(found, token);
+    return { ...before, ...changes };
   }
 
   /**
@@ -153,9 +170,10 @@ class Rows {
     const values = await this.#encodeChanges(changes);
     for (;;) {
       const found = await this.#readListed(id);
-      const row = found && await this.#decode(found);
-      if (!found || !row || !matches(row)) return undefined;
-      if (hasExpired(changes)) return await this.delete(row) ? { ...row, ...changes } : undefined;
+      if (!found) return undefined;
+      const row = await this.#decode(found);
+      if (!row || !matches(row)) return undefined;
+      if (hasExpired(changes)) return this.#expire(row, changes);
       if (changes.expiresAt && !record(found.meta)['auth.expiresAt']) {
         throw new Error('cloakroom-session cannot change the expiresAt of a session that Better '
           + 'Auth has not created: revoke it instead');
@@ -163,11 +181,24 @@ class Rows {
       try {
         const { user, handle, version } = found;
         await this.#sessions.updateDevices(user, 'HANDLE', handle, 'IFVER', version, ...values);
-        return await this.#decode(await this.#readListed(id) ?? {});
+        return await this.#rowWithId(id);
       } catch (error) {
         if (!hasCode(error, 'VERCONFLICT')) throw error;
       }
     }
+  }
+
+  /** Ends a listed session whose new `expiresAt` is in the past. @param {Row} row
+   * @param {Row} changes */
+  async #expire(row, changes) {
+    const existed = await this.delete(row);
+    return existed ? { ...row, ...changes } : undefined;
+  }
+
+  /** Reads a session in full by its public id. @param {string} id */
+  async #rowWithId(id) {
+    const found = await this.#readListed(id);
+    return this.#decode(found ?? {});
   }
 
   /** Whether the changes can be applied in bulk, without checking each row. @param {Row} changes */
@@ -178,7 +209,8 @@ class Rows {
   /** @param {unknown} user @param {Row} changes */
   async updateOfUser(user, changes) {
     const values = await this.#encodeChanges(changes);
-    return text(user) ? this.#sessions.updateDevices(text(user), 'ALL', ...values) : 0;
+    if (!text(user)) return 0;
+    return this.#sessions.updateDevices(text(user), 'ALL', ...values);
   }
 
   /**
@@ -189,15 +221,19 @@ class Rows {
     const isNeeded = this.#columns.some(([name, { returned }]) => (
       returned === false && names.includes(name)));
     if (!isNeeded) return rows;
-    const reads = rows.map(async (row) => (
-      row.token === row.id ? this.#decode(await this.#readListed(row.id) ?? {}) : row));
-    return (await Promise.all(reads)).flatMap((row) => row ?? []);
+    const full = await Promise.all(rows.map((row) => {
+      const isListed = row.token === row.id;
+      if (isListed) return this.#rowWithId(row.id);
+      return row;
+    }));
+    return full.flatMap((row) => row ?? []);
   }
 
   /** Deletes a session, and resolves to whether it existed. @param {Row} row */
   async delete({ id, token }) {
     const { user = '', handle = '' } = parseReference(id) ?? {};
-    return token === id ? this.#sessions.endDevice(user, handle) : this.#sessions.destroy(token);
+    if (token === id) return this.#sessions.endDevice(user, handle);
+    return this.#sessions.destroy(token);
   }
 
   /** @param {unknown} user */
@@ -217,19 +253,20 @@ class Rows {
   /** @param {unknown} who */
   async ofUser(who) {
     const user = text(who);
-    return user ? this.#list('LIST', [user], user) : [];
+    if (!user) return [];
+    return this.#list('LIST', [user], user);
   }
 
   all() {
     return this.#list('SCAN', ['ALL']);
   }
 
-  /** @param {string} name @param {string[]} words @param {string} [user] */
-  async #list(name, words, user) {
+  /** @param {string} name @param {string[]} args @param {string} [user] */
+  async #list(name, args, user) {
     /** The rows by id, because a session can appear on several pages. @type {Map<string, Row>} */
     const rows = new Map();
     const page = (/** @type {string} */ cursor) => (
-      this.#sessions.inNamespace(name, ...words, 'CURSOR', cursor, 'COUNT', 1000));
+      this.#sessions.inNamespace(name, ...args, 'CURSOR', cursor, 'COUNT', 1000));
     for await (const reply of pages(page)) {
       const row = await this.#decode({ user, ...record(reply) });
       if (row) rows.set(row.id, row);
@@ -239,8 +276,8 @@ class Rows {
 
   /** @param {unknown} token */
   async #read(token) {
-    const isToken = typeof token === 'string' && TOKEN.test(token);
-    const reply = isToken && await this.#sessions.onToken('GET', token);
+    if (typeof token !== 'string' || !TOKEN.test(token)) return undefined;
+    const reply = await this.#sessions.onToken('GET', token);
     return reply ? record(reply) : undefined;
   }
 
@@ -261,8 +298,10 @@ class Rows {
    * @param {Row} row @param {(value: any, column: any) => any} complete adds default values
    */
   async #encode(row, complete) {
-    /** @type {[string[][], string[][]]} */
-    const [meta, fields] = [[], []];
+    /** @type {string[][]} */
+    const meta = [];
+    /** @type {string[][]} */
+    const fields = [];
     if (row[USER_SINCE]) meta.push(['auth.user.createdAt', row[USER_SINCE]]);
     for (const [name, column] of this.#columns) {
       let value = complete(row[name], column);
@@ -270,7 +309,8 @@ class Rows {
       if (column.transform?.input) value = await column.transform.input(value);
       const pair = DEVICE_META[name] ? [DEVICE_META[name], value ?? '']
         : [`auth.${name}`, JSON.stringify(value ?? null)];
-      (column.returned === false ? fields : meta).push(pair);
+      if (column.returned === false) fields.push(pair);
+      else meta.push(pair);
     }
     return [...counted('META', meta), ...counted('FIELDS', fields)];
   }
@@ -290,8 +330,7 @@ class Rows {
     const row = { id, token: token ?? id, userId: user };
     Object.defineProperty(row, USER_SINCE, { value: stored['auth.user.createdAt'] });
     for (const [name, { type, transform }] of this.#columns) {
-      const plain = DEVICE_META[name];
-      let value = plain ? stored[plain] ?? null : JSON.parse(stored[`auth.${name}`] ?? 'null');
+      let value = storedValue(stored, name);
       if (transform?.output) value = await transform.output(value);
       row[name] = type === 'date' && value !== null ? new Date(value) : value;
     }

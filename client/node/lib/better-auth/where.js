@@ -35,13 +35,13 @@ const unsupported = (what) => new Error(`cloakroom-session cannot ${what} for se
 
 /** @param {Clause} clause @returns {(row: Row) => boolean} */
 function testOf({ field, value, operator = 'eq', mode }) {
-  const holds = OPERATORS[operator];
-  if (!holds) throw unsupported(`use ${operator}`);
+  const compare = OPERATORS[operator];
+  if (!compare) throw unsupported(`use ${operator}`);
   // As in SQL, comparisons with NULL are false. `eq null` and `ne null` mean IS NULL and IS NOT
   // NULL.
   if (value === null) return (row) => operator === (row[field] === null ? 'eq' : 'ne');
   if (operator === 'not_in' && value.length === 0) return () => true;
-  return (row) => row[field] !== null && holds(plain(row[field], mode), plain(value, mode));
+  return (row) => row[field] !== null && compare(plain(row[field], mode), plain(value, mode));
 }
 
 /**
