@@ -23,9 +23,9 @@ async function connectToAll(urls) {
         + 'Start cloakroom-server with --test-mode yes');
     }
     const runId = /^run_id:(\w+)/m.exec(info)?.[1];
-    const twin = byRunId.get(runId);
-    if (twin) {
-      throw new Error(`CLOAKROOM_TEST_URLS names the same server twice, as ${twin.address} and `
+    const earlier = byRunId.get(runId);
+    if (earlier) {
+      throw new Error(`CLOAKROOM_TEST_URLS names the same server twice, as ${earlier.address} and `
         + `${control.address}. Workers cannot share a server`);
     }
     byRunId.set(runId, control);
@@ -35,11 +35,15 @@ async function connectToAll(urls) {
 
 /** @param {Control} control */
 async function tryClaim(control) {
-  const claims = async () => (
-    (await control.send('CLIENT', 'LIST')).split(` name=${NAME} `).length - 1);
-  if (await claims()) return false;
+  const countClaims = async () => {
+    const clients = await control.send('CLIENT', 'LIST');
+    return clients.split(` name=${NAME} `).length - 1;
+  };
+  const before = await countClaims();
+  if (before > 0) return false;
   await control.send('CLIENT', 'SETNAME', NAME);
-  if (await claims() === 1) return true;
+  const after = await countClaims();
+  if (after === 1) return true;
   await control.send('CLIENT', 'SETNAME', '');
   return false;
 }
@@ -59,7 +63,8 @@ async function claim(urls, worker = 0) {
   const candidates = worker ? [all[worker - 1]] : all;
   for (let waitedMs = 0; waitedMs < (worker ? HANDOVER_MS : COLLISION_MS);) {
     for (const control of candidates) {
-      if (!await tryClaim(control)) continue;
+      const isClaimed = await tryClaim(control);
+      if (!isClaimed) continue;
       for (const other of all) if (other !== control) other.close();
       return control;
     }

@@ -45,16 +45,18 @@ class Control {
     const socket = protocol === 'rediss:' ? require('node:tls').connect(place) : net.connect(place);
     this.#socket = socket.setEncoding('latin1').setTimeout(TIMEOUT_MS)
       .on('data', (text) => this.#receive(String(text)))
-      .on('timeout', () => this.#waiting.length && this.close(`no reply in ${TIMEOUT_MS} ms`))
+      .on('timeout', () => {
+        if (this.#waiting.length) this.close(`no reply in ${TIMEOUT_MS} ms`);
+      })
       .on('error', (error) => this.close(error.message || Object(error).code))
       .on('close', () => this.close());
   }
 
-  /** @param {...string} words @returns {Promise<string>} */
-  async send(...words) {
+  /** @param {...string} args @returns {Promise<string>} */
+  async send(...args) {
     if (this.#failure) throw this.#failure;
-    const strings = words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`);
-    this.#socket.write(`*${words.length}\r\n${strings.join('')}`);
+    const strings = args.map((arg) => `$${Buffer.byteLength(arg)}\r\n${arg}\r\n`);
+    this.#socket.write(`*${args.length}\r\n${strings.join('')}`);
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
   }
 
@@ -67,7 +69,9 @@ class Control {
   /** @param {string} text */
   #receive(text) {
     this.#received += text;
-    for (let header; (header = /^(.)(.*)\r\n/.exec(this.#received));) {
+    for (;;) {
+      const header = /^(.)(.*)\r\n/.exec(this.#received);
+      if (!header) return;
       const [{ length }, type, line] = header;
       const end = type === '$' ? length + (Math.max(Number(line), 0) || 0) + 2 : length;
       if (this.#received.length < end) return;

@@ -62,11 +62,14 @@ async function withCore(sessions, { id, data, name = sessions.cookieName ?? 'sid
 
 /** @param {any} context @param {Login} login */
 async function withBetterAuth({ internalAdapter, authCookies, secret }, { id, data }) {
-  if (!id || !await internalAdapter.findUserById(id)) {
+  let user;
+  if (id) user = await internalAdapter.findUserById(id);
+  if (!user) {
     throw new Error(`login needs the id of a user in Better Auth's database, got ${id ?? 'data'}`);
   }
   const { makeSignature } = await import('better-auth/crypto');
-  const { token } = await internalAdapter.createSession(id, false, data, true);
+  const { token } = await internalAdapter.createSession(
+    id, /* dontRememberMe */ false, data, /* overrideAll */ true);
   const signed = `${token}.${await makeSignature(token, secret)}`;
   return `${authCookies.sessionToken.name}=${encodeURIComponent(signed)}`;
 }
@@ -82,14 +85,25 @@ function handlersOf(app) {
     handlersOf(layer.handle ?? layer.handler)))];
 }
 
+/** @param {unknown} user @param {api.LoginOptions} options @returns {Login} */
+function loginOf(user, options) {
+  if (!user && user !== 0) throw new TypeError("login needs a user's id or the session's data");
+  if (typeof user === 'object') return { ...options, data: { ...user, ...options.data } };
+  return { ...options, id: text(user) };
+}
+
 /** @param {any} app @param {unknown} user @param {api.LoginOptions} [options] */
 async function login(app, user, options = {}) {
-  if (!user && user !== 0) throw new TypeError("login needs a user's id or the session's data");
-  const wanted = typeof user === 'object' ? { ...options, data: { ...user, ...options.data } }
-    : { ...options, id: text(user) };
+  const wanted = loginOf(user, options);
   if (app?.$context) return withBetterAuth(await app.$context, wanted);
   await app?.ready?.(); // Wait for Fastify to load its plugins.
   if (app?.decryptSession) return withFastifySession(app, wanted);
+  return withHandlers(app, wanted);
+}
+
+/** Logs in with the first of the application's handlers that has sessions. @param {any} app
+ * @param {Login} wanted */
+function withHandlers(app, wanted) {
   for (const handler of handlersOf(app)) {
     const sessions = handler?.sessions ?? handler;
     if (sessions?.open) return withCore(sessions, wanted);

@@ -19,7 +19,7 @@ function begin(method, url, headers) {
   const request = Object.assign(new IncomingMessage(new Socket()),
     { method, url: url.pathname + url.search, headers: Object.fromEntries(headers) });
   const response = new ServerResponse(request);
-  // The adapter may hold back the headers while it extends the cookie.
+  // The adapter may delay the headers while it extends the cookie.
   const sent = new Promise((resolve) => {
     const { writeHead } = response;
     response.writeHead = (/** @type {any[]} */ ...args) => {
@@ -67,8 +67,13 @@ class NextBrowser {
       const { NextRequest } = require('next/server');
       const request = new NextRequest(url, /** @type {any} */ ({
         duplex: 'half', ...init, headers: res.req.headers }));
-      const given = await (async () => handler(request, { params: Promise.resolve(params) }))()
-        .catch((thrown) => responseFor(thrown) ?? Promise.reject(thrown));
+      let given;
+      try {
+        given = await handler(request, { params: Promise.resolve(params) });
+      } catch (thrown) {
+        given = responseFor(thrown);
+        if (!given) throw thrown;
+      }
       if (!(given instanceof Response)) throw new TypeError('the handler has returned no Response');
       for (const [name, value] of given.headers) res.appendHeader(name, value);
       return given;
@@ -128,8 +133,9 @@ class NextBrowser {
     const [name, value] = line.split(';')[0].split(/=(.*)/, 2);
     const maxAge = /; *max-age=(-?\d+)/i.exec(line)?.[1];
     const expires = /; *expires=([^;]+)/i.exec(line)?.[1];
-    const leftMs = maxAge ? Number(maxAge) * 1000
-      : expires ? Date.parse(expires) - Date.now() : Infinity;
+    let leftMs = Infinity;
+    if (maxAge) leftMs = Number(maxAge) * 1000;
+    else if (expires) leftMs = Date.parse(expires) - Date.now();
     this.#cookies.set(name, { value, end: advancedNow() + leftMs });
   }
 }

@@ -38,13 +38,13 @@ function start() {
   return url;
 }
 
-/** @param {...string} words */
-async function send(...words) {
+/** @param {...string} args */
+async function send(...args) {
   if (!shared[SERVER]) {
     throw new Error('cloakroom-session: call start() first, and give its URL to the application');
   }
   const { port1: answers, port2: port } = new threads.MessageChannel();
-  shared[SERVER].thread.postMessage({ words, port }, [port]);
+  shared[SERVER].thread.postMessage({ args, port }, [port]);
   const [{ error }] = await once(answers, 'message');
   answers.close();
   if (error) throw new Error(`cloakroom-session: ${error}`);

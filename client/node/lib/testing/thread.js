@@ -54,10 +54,16 @@ const failure = ({ message }) => ({ error: message });
 async function serve() {
   const urls = env.CLOAKROOM_TEST_URLS?.match(/[^\s,]+/g);
   const worker = Number(env.VITEST_POOL_ID ?? env.JEST_WORKER_ID);
-  const control = urls ? await claim(urls, worker) : await claim([await launch()]);
+  let control;
+  if (urls) {
+    control = await claim(urls, worker);
+  } else {
+    const url = await launch();
+    control = await claim([url]);
+  }
   await control.send('TEST.RESET');
-  parentPort?.on('message', async ({ words, port }) => {
-    port.postMessage(await control.send(...words).then(() => ({}), failure));
+  parentPort?.on('message', async ({ args, port }) => {
+    port.postMessage(await control.send(...args).then(() => ({}), failure));
   });
   return { url: control.url };
 }
