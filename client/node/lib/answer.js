@@ -1,3 +1,4 @@
+// Lets a method serve both callers with callbacks and callers with promises.
 'use strict';
 const { nextTick } = require('./clock');
 
@@ -12,7 +13,9 @@ function answer(promise, callback) {
   const called = promise.then((value) => {
     if (callback) nextTick(callback, null, value);
     return value;
-  }, (error) => callback && nextTick(callback, error));
+  }, (error) => {
+    if (callback) nextTick(callback, error);
+  });
   return callback ? called : promise;
 }
 

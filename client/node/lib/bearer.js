@@ -1,5 +1,5 @@
 // Implements the option bearer, with which a client that is no browser exchanges its session id in
-// headers. docs/stores.md has the rules.
+// headers. docs/stores.md describes it.
 'use strict';
 
 const TOKEN_HEADER = 'session-token';

@@ -1,12 +1,13 @@
 // Hides the differences between node-redis and ioredis, and between their client types.
 'use strict';
 const { withRealImmediate } = require('./clock');
+const { singleton } = require('./singleton');
 const { close, withSpare } = require('./spare');
 const { tooOld, warnIfOld } = require('./versions');
 
 /**
  * @typedef {object} Driver
- * @property {(key: string | undefined, words: string[]) => Promise<any>} send sends a command that
+ * @property {(key: string | undefined, args: string[]) => Promise<any>} send sends a command that
  *   changes data at most once. `key` selects the shard.
  * @property {() => void} [abandon] stops using the connection, if the client has a single one
  * @property {number} [timeoutMs] the client's command timeout, which node-redis does not apply to
@@ -15,6 +16,9 @@ const { tooOld, warnIfOld } = require('./versions');
 
 const SAFE_TO_RESEND =
   /^(ID\..*|ECHO|get|set|del|ttl)$|\.(GET|LOAD|FIND|LIST|SCAN|CHECK|COUNT|STATS|WHY|ENDED|TOUCH)$/;
+
+// node-redis's argument `isReadonly`. Sessions are never read from a replica.
+const ON_PRIMARY = false;
 
 // Overrides the reply types that the application has chosen. Maps (RESP's %) arrive as arrays,
 // because the objects of node-redis 6 lose a field named __proto__.
@@ -59,22 +63,26 @@ function sendAtMostOnce(client, command) {
   return reply.finally(() => { mayWrite = false; });
 }
 
-/** @param {any} client @param {string[]} words */
-function ioredisSend(client, words) {
-  const sendCommand = (/** @type {any} */ command) => (SAFE_TO_RESEND.test(command.name)
-    ? client.sendCommand(command) : sendAtMostOnce(client, command));
+/** @param {any} client @param {string[]} args */
+function ioredisSend(client, args) {
+  const sendCommand = (/** @type {any} */ command) => {
+    if (SAFE_TO_RESEND.test(command.name)) return client.sendCommand(command);
+    return sendAtMostOnce(client, command);
+  };
   // Run `call` on a stub client to capture the command object, which a pipeline would hide.
   const { keyPrefix, showFriendlyErrorStack } = client.options;
-  return client.call.apply({ options: { keyPrefix, showFriendlyErrorStack }, sendCommand }, words);
+  return client.call.apply({ options: { keyPrefix, showFriendlyErrorStack }, sendCommand }, args);
 }
 
 /**
  * Sends a command through a single-server client.
- * @param {any} client @param {string[]} words
+ * @param {any} client @param {string[]} args
  * @returns {Promise<any>}
  */
-const sendToNode = (client, words) => (isIoredis(client) ? ioredisSend(client, words)
-  : withRealImmediate(() => promising(client).sendCommand(words, plain)));
+function sendToNode(client, args) {
+  if (isIoredis(client)) return ioredisSend(client, args);
+  return withRealImmediate(() => promising(client).sendCommand(args, plain));
+}
 
 /** Whether the client is connected or trying to connect. @param {any} client */
 const isOpen = (client) => (isIoredis(client) ? client.status !== 'end' : client.isOpen !== false);
@@ -115,8 +123,9 @@ async function duplicate(client) {
   const pick = (/** @type {any[]} */ nodes) => nodes[Math.floor(Math.random() * nodes.length)];
   if (client.isCluster) return duplicateNode(pick(client.nodes('master')));
   if ('masters' in client) return duplicateNode(await client.nodeClient(pick(client.masters)));
-  if ('getMasterNode' in client) return client._execute(false, duplicateNode);
-  return client.duplicate ? duplicateNode(client) : client.execute(duplicateNode);
+  if ('getMasterNode' in client) return client._execute(ON_PRIMARY, duplicateNode);
+  if (client.duplicate) return duplicateNode(client);
+  return client.execute(duplicateNode); // A pool lends one of its connections.
 }
 
 /** @param {any} copy from `duplicate` @param {string} channel
@@ -129,12 +138,12 @@ function subscribe(copy, channel, listener) {
 
 /** @param {any} client @returns {Driver} */
 function ioredisDriver(client) {
-  if (client.isCluster) return { send: (_, words) => ioredisSend(client, words) };
+  if (client.isCluster) return { send: (_, args) => ioredisSend(client, args) };
   return withSpare(client, {
     send: ioredisSend,
     isOpen,
     duplicate: () => duplicateNode(client),
-    reconnect: () => client.disconnect(true),
+    reconnect: () => client.disconnect(/* reconnect */ true),
     isConnecting: ['connecting', 'connect'].includes(client.status),
     hasOfflineQueue: client.options.enableOfflineQueue,
     timeoutMs: client.options.commandTimeout,
@@ -144,15 +153,15 @@ function ioredisDriver(client) {
 /** @param {any} client @returns {Driver} */
 function nodeRedisDriver(client) {
   if ('masters' in client) {
-    return { send: (key, words) => client.sendCommand(key, false, words, plain) };
+    return { send: (key, args) => client.sendCommand(key, ON_PRIMARY, args, plain) };
   }
   if ('getMasterNode' in client) {
     return {
-      send(_, words) {
-        if (SAFE_TO_RESEND.test(words[0])) return client.sendCommand(false, words, plain);
+      send(_, args) {
+        if (SAFE_TO_RESEND.test(args[0])) return client.sendCommand(ON_PRIMARY, args, plain);
         // Hide connection errors from a Sentinel client, which would resend the command.
         return new Promise((resolve, reject) => {
-          client._execute(false, (/** @type {any} */ node) => node.sendCommand(words, plain)
+          client._execute(ON_PRIMARY, (/** @type {any} */ node) => node.sendCommand(args, plain)
             .catch((/** @type {Error} */ error) => {
               if (isErrorReply(error)) throw error;
               reject(error);
@@ -162,7 +171,7 @@ function nodeRedisDriver(client) {
     };
   }
   // Only connection pools lack `duplicate`.
-  if (!client.duplicate) return { send: (_, words) => sendToNode(client, words) };
+  if (!client.duplicate) return { send: (_, args) => sendToNode(client, args) };
   const driver = withSpare(client, {
     send: sendToNode,
     isOpen,
@@ -178,7 +187,9 @@ function nodeRedisDriver(client) {
     let wasReady = client.isReady;
     client.on('ready', () => { wasReady = true; });
     for (const event of ['reconnecting', 'end']) {
-      client.on(event, () => wasReady && driver.leave(client));
+      client.on(event, () => {
+        if (wasReady) driver.leave(client);
+      });
     }
   }
   return driver;
@@ -200,8 +211,7 @@ function driverOf(client, warn) {
 }
 
 /** The lazily created clients, by namespace. @type {Map<string, unknown>} */
-const created = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session clients')]
-  ??= new Map();
+const created = singleton(globalThis, 'cloakroom-session clients', () => new Map());
 
 /**
  * Calls a client factory lazily, and only once per process and namespace, even if a bundler loads
@@ -209,7 +219,10 @@ const created = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session cl
  * @param {any} client @param {string} namespace */
 function lazyClient(client, namespace) {
   if (typeof client !== 'function') return client;
-  return () => created.get(namespace) ?? created.set(namespace, client()).get(namespace);
+  return () => {
+    if (!created.get(namespace)) created.set(namespace, client());
+    return created.get(namespace);
+  };
 }
 
 module.exports = {

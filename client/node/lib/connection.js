@@ -39,17 +39,19 @@ class Connection {
     this.#driver = driver;
   }
 
-  /** @param {string | undefined} key @param {string[]} words @param {Recognize} [recognize]
+  /** @param {string | undefined} key @param {string[]} args @param {Recognize} [recognize]
    * @returns {Promise<any>} */
-  send(key, words, recognize) {
+  send(key, args, recognize) {
     const { send, abandon, timeoutMs } = this.#driver;
-    const sent = send(key, words);
+    const sent = send(key, args);
     if (!abandon) return sent;
     return new Promise((resolve, reject) => {
       const call = { reject };
       this.#unanswered.add(call);
-      const timeOut = () => this.#fail(call, new Error(`${words[0]} timed out`));
-      const timer = timeoutMs ? setTimeout(timeOut, timeoutMs) : undefined;
+      const timeOut = () => this.#fail(call, new Error(`${args[0]} timed out`));
+      /** @type {NodeJS.Timeout | undefined} */
+      let timer;
+      if (timeoutMs) timer = setTimeout(timeOut, timeoutMs);
       sent.then((reply) => {
         clearTimeout(timer);
         this.#receive(call, () => resolve(reply), recognize?.(reply));
@@ -63,12 +65,18 @@ class Connection {
 
   /** @param {Call} call @param {() => void} deliver @param {boolean} [isRecognized] */
   #receive(call, deliver, isRecognized) {
-    if (!this.#unanswered.delete(call)) return;
+    const wasWaiting = this.#unanswered.delete(call);
+    if (!wasWaiting) return;
     const isLast = this.#unanswered.size === 0;
-    if (isRecognized || isLast) deliver();
-    else this.#unconfirmed.add(Object.assign(call, { deliver, needsEcho: isRecognized === false }));
+    if (isRecognized || isLast) {
+      deliver();
+    } else {
+      call.deliver = deliver;
+      call.needsEcho = isRecognized === false;
+      this.#unconfirmed.add(call);
+    }
     if (!this.#unconfirmed.size) return;
-    // A reply that does not seem to match its command is held until an ECHO verifies the order. If
+    // A reply that does not seem to match its command waits until an ECHO verifies the order. If
     // a reply was lost, this one may belong to a command that the application sent itself.
     if (isLast) this.#confirm([...this.#unconfirmed].filter((each) => !each.needsEcho));
     if (!this.#echoTimer) this.#echoTimer = setTimeout(() => this.#echo(), ECHO_AFTER_MS);
@@ -76,7 +84,10 @@ class Connection {
 
   /** @param {Call[]} calls */
   #confirm(calls) {
-    for (const call of calls) if (this.#unconfirmed.delete(call)) call.deliver?.();
+    for (const call of calls) {
+      const wasWaiting = this.#unconfirmed.delete(call);
+      if (wasWaiting) call.deliver?.();
+    }
   }
 
   #echo() {
@@ -94,7 +105,8 @@ class Connection {
 
   /** @param {Call} call @param {any} error */
   #fail(call, error) {
-    if (!this.#unanswered.delete(call)) return;
+    const wasWaiting = this.#unanswered.delete(call);
+    if (!wasWaiting) return;
     call.reject(error);
     if (/timed out/i.test(error?.message)) this.#reset(error);
     else rejectAll(this.#unconfirmed, error);

@@ -8,6 +8,46 @@ const ATTRIBUTE_VALUE = /^[!-:<-~]*$/; // Matches printable ASCII except for the
 /** @type {Record<string, string | undefined>} */
 const SAME_SITE = { lax: 'Lax', strict: 'Strict', none: 'None' };
 
+/** @param {api.CookieOptions} options */
+function withDefaults(options) {
+  const { name = 'sid', path = '/', domain = '', sameSite = 'lax', httpOnly = true, secure,
+    partitioned = false, ...unknown } = options;
+  const site = SAME_SITE[String(sameSite).toLowerCase()];
+  return { name, path, domain, site, httpOnly, secure, partitioned, unknown };
+}
+/** @typedef {ReturnType<typeof withDefaults>} Settings */
+
+/** @param {Settings} settings */
+function checkValues({ name, path, domain, site, secure, partitioned, unknown }) {
+  const invalid = (/** @type {string} */ option) => (
+    new TypeError(`the option cookie.${option} is unknown or invalid`));
+  const [unknownName] = Object.keys(unknown);
+  if (unknownName) throw invalid(unknownName);
+  if (!COOKIE_NAME.test(name)) throw invalid('name');
+  if (!ATTRIBUTE_VALUE.test(path)) throw invalid('path');
+  if (!ATTRIBUTE_VALUE.test(domain)) throw invalid('domain');
+  if (!site) throw invalid('sameSite');
+  if (secure !== undefined && typeof secure !== 'boolean') throw invalid('secure');
+  if (typeof partitioned !== 'boolean') throw invalid('partitioned');
+}
+
+/** @param {Settings} settings */
+const needsSecure = ({ name, partitioned }) => partitioned || /^__(Host|Secure|Http)-/i.test(name);
+
+/** Throws if browsers would drop the cookie. @param {Settings} settings */
+function checkBrowserRules(settings) {
+  const { name, path, domain, httpOnly, secure, partitioned } = settings;
+  const kind = partitioned ? 'partitioned cookie' : 'cookie';
+  const needs = (/** @type {string} */ setting) => (
+    new TypeError(`browsers accept the ${kind} ${name} only with ${setting}`));
+  if (needsSecure(settings) && secure === false) throw needs('secure: true');
+  if (/^__Host-/i.test(name)) {
+    if (path !== '/') throw needs("path: '/'");
+    if (domain) throw needs('no domain');
+  }
+  if (/^__(Host-)?Http-/i.test(name) && !httpOnly) throw needs('httpOnly: true');
+}
+
 class CookieFormat {
   #pattern;
   #attributes;
@@ -19,35 +59,16 @@ class CookieFormat {
 
   /** @param {api.CookieOptions} [options] */
   constructor(options = {}) {
-    const { name = 'sid', path = '/', domain = '', sameSite = 'lax', httpOnly = true, secure,
-      partitioned = false, ...unknown } = options;
-    const site = SAME_SITE[String(sameSite).toLowerCase()];
-    const invalid = Object.keys(unknown)[0] ?? Object.entries({
-      name: COOKIE_NAME.test(name),
-      path: ATTRIBUTE_VALUE.test(path),
-      domain: ATTRIBUTE_VALUE.test(domain),
-      sameSite: site,
-      secure: secure === undefined || typeof secure === 'boolean',
-      partitioned: typeof partitioned === 'boolean',
-    }).find(([, isValid]) => !isValid)?.[0];
-    if (invalid) throw new TypeError(`the option cookie.${invalid} is unknown or invalid`);
-    const needsSecure = partitioned || /^__(Host|Secure|Http)-/i.test(name);
-    const isForHost = /^__Host-/i.test(name);
-    const unmet = Object.entries({
-      'secure: true': needsSecure && secure === false,
-      "path: '/'": isForHost && path !== '/',
-      'no domain': isForHost && domain,
-      'httpOnly: true': /^__(Host-)?Http-/i.test(name) && !httpOnly,
-    }).find(([, isUnmet]) => isUnmet)?.[0];
-    if (unmet) {
-      const kind = partitioned ? 'partitioned cookie' : 'cookie';
-      throw new TypeError(`browsers accept the ${kind} ${name} only with ${unmet}`);
-    }
+    const settings = withDefaults(options);
+    checkValues(settings);
+    checkBrowserRules(settings);
+    const { name, path, domain, site, httpOnly, secure, partitioned } = settings;
     this.name = name;
     this.#pattern = RegExp(`(?:^|;)\\s*${name.replace(/\W/g, '\\$&')}=([^;]*)`);
     this.#attributes = [`Path=${path}`, domain && `Domain=${domain}`, httpOnly && 'HttpOnly',
       `SameSite=${site}`, partitioned && 'Partitioned'];
-    this.#secure = secure ?? (needsSecure || site === 'None' || undefined);
+    this.#secure = secure;
+    if (secure === undefined && (needsSecure(settings) || site === 'None')) this.#secure = true;
   }
 
   /** The value of the first cookie with this name. @param {string} [header] */

@@ -36,14 +36,14 @@ const isCacheHeader = (name) => name.endsWith('-control') || name.endsWith('expi
 function isShared(headers) {
   const isOverridden = Object.entries(headers).some(([name, value]) => (
     CACHE_OVERRIDE.test(name) && !forbidsSharing(value)));
-  if (isOverridden || forbidsSharing(headers['cache-control'])) return isOverridden;
+  if (isOverridden) return true;
+  if (forbidsSharing(headers['cache-control'])) return false;
   return directivesOf(headers['cache-control']).some((each) => ALLOWING.test(each))
     || Date.parse(String(headers.expires)) > Date.now();
 }
 
 /**
- * Keeps shared caches from serving a response's cookie to other users, and all caches from storing
- * a bearer token.
+ * Upholds the rule "shared caches get no cookie", and keeps all caches from storing a bearer token.
  * @param {HeaderMap} headers
  */
 function makePrivate(headers) {
@@ -72,8 +72,11 @@ function addAtWriteHead(res, headers) {
   const { writeHead } = res;
   res.writeHead = (/** @type {any[]} */ ...args) => {
     const added = headers();
-    const given = added.length && typeof args.at(-1) === 'object' ? args.pop() : undefined;
-    for (const [name, value] of Object.entries(record(given))) res.setHeader(name, value);
+    // Headers that are passed to `writeHead` would overwrite the added ones, so set them first.
+    if (added.length && typeof args.at(-1) === 'object') {
+      const given = record(args.pop());
+      for (const [name, value] of Object.entries(given)) res.setHeader(name, value);
+    }
     for (const [name, value] of added) {
       const lines = name === TOKEN_HEADER ? [] : [res.getHeader(name) ?? []].flat().map(String);
       res.setHeader(name, [...lines.filter((line) => line !== value), value]);

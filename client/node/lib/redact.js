@@ -4,19 +4,19 @@
 const TOKEN_LENGTH_MIN = 22;
 const BEFORE_SECRET = ['TO', 'CURRENT', 'EXCEPT', 'DEVICE', 'PROOF'];
 
-/** @param {string | undefined} key @param {string[]} words */
-function secretsOf(key, words) {
+/** @param {string | undefined} key @param {string[]} args */
+function secretsOf(key, args) {
   // A connect-redis key contains the session id.
-  if (!words[0].includes('.')) return key ? [key] : [];
-  if (!words[0].startsWith('SESSION.')) return [];
-  return words.filter((word, at) => (
-    word.length >= TOKEN_LENGTH_MIN && (word === key || BEFORE_SECRET.includes(words[at - 1]))));
+  if (!args[0].includes('.')) return key ? [key] : [];
+  if (!args[0].startsWith('SESSION.')) return [];
+  return args.filter((arg, at) => (
+    arg.length >= TOKEN_LENGTH_MIN && (arg === key || BEFORE_SECRET.includes(args[at - 1]))));
 }
 
 /** Removes a command's secrets from a client's error, which keeps its class.
- * @param {any} error @param {string | undefined} key @param {string[]} words */
-function redact(error, key, words) {
-  const secrets = secretsOf(key, words);
+ * @param {any} error @param {string | undefined} key @param {string[]} args */
+function redact(error, key, args) {
+  const secrets = secretsOf(key, args);
   const errors = new Set([error]);
   for (const each of errors) {
     if (typeof each?.message !== 'string') continue;

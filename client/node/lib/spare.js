@@ -6,7 +6,7 @@ const { setImmediate, sleep } = require('./clock');
 /** @import { Driver } from './clients' */
 /**
  * @typedef {object} Library
- * @property {(client: any, words: string[]) => Promise<any>} send
+ * @property {(client: any, args: string[]) => Promise<any>} send
  * @property {(client: any) => boolean} isOpen whether the client is connected or connecting
  * @property {() => any} duplicate creates a client that neither reconnects nor keeps the process
  *   alive
@@ -22,7 +22,8 @@ const RECONNECT_PAUSE_MS = 100;
 /** @param {any} client */
 async function close(client) {
   try {
-    await (client.destroy ? client.destroy() : client.disconnect());
+    if (client.destroy) await client.destroy();
+    else await client.disconnect();
   } catch { /* The client was already closed. */ }
 }
 
@@ -52,12 +53,13 @@ function withSpare(client, library) {
   async function checkOrder() {
     const first = send(client, ['ECHO', 'first']);
     send(client, ['ECHO', 'second']).catch(() => {});
-    if (await first !== 'first' && isOpen(client)) await reconnect();
+    const reply = await first;
+    if (reply !== 'first' && isOpen(client)) await reconnect();
   }
 
   /** @param {Slot} slot */
   async function connect(slot) {
-    for (; slot === current; await sleep(RECONNECT_PAUSE_MS, undefined, { ref: false })) {
+    while (slot === current) {
       try {
         slot.client = duplicate().on('error', () => {});
         await slot.client.connect();
@@ -67,10 +69,13 @@ function withSpare(client, library) {
         close(slot.client);
         if (!hasOfflineQueue || !isOpen(client)) throw error;
       }
+      await sleep(RECONNECT_PAUSE_MS, undefined, { ref: false });
     }
   }
 
-  client.on('end', () => setImmediate(() => isOpen(client) || leave()));
+  client.on('end', () => setImmediate(() => {
+    if (!isOpen(client)) leave();
+  }));
   return {
     leave,
     abandon() {
@@ -78,19 +83,20 @@ function withSpare(client, library) {
       leave();
     },
     timeoutMs,
-    send(_, words) {
+    send(_, args) {
       // Let a closed client fail with its library's usual error.
-      if (!isOpen(client)) return Promise.resolve().then(() => send(client, words));
+      if (!isOpen(client)) return Promise.resolve().then(() => send(client, args));
       const slot = current;
       if (!slot.connecting && !(slot.client && isOpen(slot.client))) {
         slot.connecting = connect(slot).finally(() => { slot.connecting = undefined; });
       }
       const ifCurrent = (/** @type {unknown} */ reply) => {
-        if (slot !== current) throw new Error(`the connection closed during ${words[0]}`);
+        if (slot !== current) throw new Error(`the connection closed during ${args[0]}`);
         return reply;
       };
-      const sendNow = () => send(slot.client, words).then(ifCurrent);
-      return slot.connecting ? slot.connecting.then(ifCurrent).then(sendNow) : sendNow();
+      const sendNow = () => send(slot.client, args).then(ifCurrent);
+      if (slot.connecting) return slot.connecting.then(ifCurrent).then(sendNow);
+      return sendNow();
     },
   };
 }

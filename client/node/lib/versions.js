@@ -3,6 +3,7 @@
 'use strict';
 const { readFileSync } = require('node:fs');
 const { delimiter } = require('node:path');
+const { singleton } = require('./singleton');
 
 /**
  * @typedef {object} Library
@@ -34,8 +35,7 @@ const LIBRARIES = {
  * The libraries that have had their warning, shared by all loaded copies of this file.
  * @type {Set<string>}
  */
-const warned = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session old libraries')]
-  ??= new Set();
+const warned = singleton(globalThis, 'cloakroom-session old libraries', () => new Set());
 
 /**
  * Returns the version that this package would load, or nothing in a bundle. It reads the file
