@@ -57,10 +57,11 @@ const derivedId = (secret, message, home) => placedId((attempt) => (
   createHmac('sha256', secret).update(`cloakroom id ${attempt} ${message}`).digest()), home);
 
 /**
- * The id of the stand-in for a cookie's id: see core/login.js. No valid cookie has a colon.
+ * The id of the placeholder for a cookie id: see core/login.js. Its prefix is part of the stored
+ * format, and no valid cookie has a colon.
  * @param {string} id
  */
-const standInId = (id) => `stand-in:${createHash('sha256').update(id).digest('base64url')}`;
+const placeholderId = (id) => `stand-in:${createHash('sha256').update(id).digest('base64url')}`;
 
 /**
  * Whether this module generated the id, in which case connect-redis cannot have a key for it.
@@ -84,4 +85,4 @@ const eitherId = (next, old) => `${next}~${old}`;
 /** The ids in a cookie's value. This package puts the newer one first. @param {string} cookie */
 const idsOf = (cookie) => /^([\w-]{32,38})~(.+)/.exec(cookie)?.slice(1) ?? [cookie];
 
-module.exports = { derivedId, eitherId, idsOf, isOwnId, newId, slotOf, standInId, tokenOf };
+module.exports = { derivedId, eitherId, idsOf, isOwnId, newId, slotOf, placeholderId, tokenOf };

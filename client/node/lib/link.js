@@ -3,10 +3,11 @@
 const { driverOf, isErrorReply } = require('./clients');
 const { Connection } = require('./connection');
 const { redact } = require('./redact');
+const { singleton } = require('./singleton');
 
 /** @import { Recognize } from './connection' */
-/** @typedef {string | number} Word */
-/** @typedef {(key: Word | undefined, words: Word[], recognize?: Recognize) => Promise<any>} Send
+/** @typedef {string | number} Arg */
+/** @typedef {(key: Arg | undefined, args: Arg[], recognize?: Recognize) => Promise<any>} Send
  * Sends a command to the shard that owns `key`. */
 
 class CloakroomError extends Error {
@@ -54,9 +55,12 @@ const isUnknownCommand = (error) => /^ERR unknown command/i.test(error?.message)
  * @param {Connection} connection @param {string} name the name of the unknown command
  */
 async function explainUnknown(connection, name) {
-  const isOther = name === 'SESSION.GET'
-    || await connection.send(undefined, ['SESSION.GET']).then(() => false, isUnknownCommand);
-  if (!isOther) return `ERR unknown command '${name}': it needs a newer version of Cloakroom`;
+  let isCloakroom = false;
+  if (name !== 'SESSION.GET') {
+    const error = await connection.send(undefined, ['SESSION.GET']).then(() => null, (e) => e);
+    isCloakroom = !isUnknownCommand(error);
+  }
+  if (isCloakroom) return `ERR unknown command '${name}': it needs a newer version of Cloakroom`;
   return `ERR this is not a Cloakroom server: like Redis and Valkey it lacks ${name}. `
     + "Start cloakroom-server and give the store's client its address";
 }
@@ -65,21 +69,21 @@ async function explainUnknown(connection, name) {
  * The connection of each client, shared by all loaded copies of this file.
  * @type {WeakMap<object, Connection>}
  */
-const connections = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session connections')]
-  ??= new WeakMap();
+const connections = singleton(globalThis, 'cloakroom-session connections', () => new WeakMap());
 
 /** @param {any} client @param {(message: string) => void} [warn] @returns {Send} */
 function sender(client, warn) {
   if (typeof client === 'function') return (...args) => sender(client(), warn)(...args);
   const connection = connections.get(client) ?? new Connection(driverOf(client, warn));
   connections.set(client, connection);
-  return (key, words, recognize) => {
-    const command = words.map(text);
+  return (key, args, recognize) => {
+    const command = args.map(text);
     return connection.send(key?.toString(), command, recognize).catch(async (cause) => {
       redact(cause, key?.toString(), command);
       if (!isErrorReply(cause)) throw cause;
       const isMissing = isUnknownCommand(cause) && command[0].includes('.');
-      const message = isMissing ? await explainUnknown(connection, command[0]) : cause.message;
+      let { message } = cause;
+      if (isMissing) message = await explainUnknown(connection, command[0]);
       throw new CloakroomError(message, { cause });
     });
   };
@@ -87,12 +91,12 @@ function sender(client, warn) {
 
 /**
  * Converts an id to a string. Throws for a missing id, which would become the user "undefined".
- * @param {unknown} word
+ * @param {unknown} arg
  */
-function text(word) {
-  if (typeof word === 'string') return word;
-  if (Number.isFinite(word) || typeof word === 'bigint') return String(word);
-  throw new TypeError(`expected a string or a number, got ${word === null ? null : typeof word}`);
+function text(arg) {
+  if (typeof arg === 'string') return arg;
+  if (Number.isFinite(arg) || typeof arg === 'bigint') return String(arg);
+  throw new TypeError(`expected a string or a number, got ${arg === null ? null : typeof arg}`);
 }
 
 /** @param {any} reply a map, or a flat array of alternating names and values
@@ -104,12 +108,12 @@ function record(reply) {
   return Object.fromEntries(pairs);
 }
 
-/** @param {string} name @param {Word | null | undefined} value */
+/** @param {string} name @param {Arg | null | undefined} value */
 const option = (name, value) => (value === undefined || value === null ? [] : [name, value]);
 
 /**
  * Builds an option with a counted list, such as `DEL 2 a b`.
- * @param {string} name @param {(Word | Word[])[]} [items]
+ * @param {string} name @param {(Arg | Arg[])[]} [items]
  */
 const counted = (name, items) => (items ? [name, items.length, ...items.flat()] : []);
 

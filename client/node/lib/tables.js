@@ -4,7 +4,7 @@ const { asOwnRevocation } = require('./core/scope');
 const { counted, hasCode, option, pages, record, sender } = require('./link');
 
 /** @import * as api from '../index' */
-/** @import { Word } from './link' */
+/** @import { Arg } from './link' */
 
 /** @implements {api.Ids} */
 class Ids {
@@ -70,21 +70,21 @@ class Table {
     this.#namespace = namespace;
   }
 
-  /** @param {string} name @param {...Word} words */
-  call(name, ...words) {
-    return this.#send(words[0] ?? this.#namespace,
-      [`${this.#family}.${name}`, this.#namespace, ...words]);
+  /** @param {string} name @param {...Arg} args */
+  call(name, ...args) {
+    return this.#send(args[0] ?? this.#namespace,
+      [`${this.#family}.${name}`, this.#namespace, ...args]);
   }
 
   /**
    * Sends a command that revokes a user's sessions, and records that in the request context.
-   * @param {string} name @param {Word} user
+   * @param {string} name @param {Arg} user
    */
   revoking(name, user) {
     return asOwnRevocation(this.call(name, user), this.#namespace, String(user));
   }
 
-  /** @param {...Word} options */
+  /** @param {...Arg} options */
   scan(...options) {
     return pages((cursor) => this.call('SCAN', 'CURSOR', cursor, ...options));
   }
@@ -118,7 +118,7 @@ class Users {
   /** @type {api.Users['set']} */
   async set(id, fields, { ifVersion } = {}) {
     const deleted = Object.keys(fields).filter((name) => fields[name] === null);
-    const written = /** @type {Word[][]} */ (Object.entries(fields).filter(([, v]) => v !== null));
+    const written = /** @type {Arg[][]} */ (Object.entries(fields).filter(([, v]) => v !== null));
     return Number(await this.#table.call('SET', id, ...option('IFVER', ifVersion),
       ...counted('DEL', deleted), ...counted('FIELDS', written)).catch(nameHolder(fields)));
   }
@@ -168,7 +168,8 @@ class Friends {
 
   /** @type {api.Friends['check']} */
   async check(a, others) {
-    return others.length ? this.#table.call('CHECK', a, ...others) : [];
+    if (!others.length) return [];
+    return this.#table.call('CHECK', a, ...others);
   }
 
   /** @type {api.Friends['list']} */
@@ -190,7 +191,10 @@ class Friends {
 
   /** @type {api.Friends['clear']} */
   async clear(a) {
-    while (Number(await this.#table.call('CLEAR', a)) > 0);
+    let removed;
+    do {
+      removed = Number(await this.#table.call('CLEAR', a));
+    } while (removed > 0);
   }
 
   /** @type {api.Friends['scan']} */

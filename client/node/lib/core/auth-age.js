@@ -1,19 +1,17 @@
-// Sends a login command with the age of its request. The server rejects it with REVOKED if another
-// caller has revoked all of the user's sessions since. The web server's wall clock counts
-// only if a server before 0.5.0 denies the account its TIME.
+// Upholds the rule "a revocation refuses earlier logins". Each login command carries the age of its
+// request, and the server rejects it with REVOKED if another caller has revoked all of the user's
+// sessions since that request began.
 'use strict';
 const { isReady } = require('../clients');
-const { monotonicNow, realNow } = require('../clock');
-const { CloakroomError, hasCode, sender, unless } = require('../link');
-const { Feature } = require('./feature');
+const { monotonicNow } = require('../clock');
+const { authAtOption } = require('../compat/older-servers');
+const { CloakroomError, hasCode, sender } = require('../link');
 const { revokedAt } = require('./scope');
 
-/** @import { Send, Word } from '../link' */
+/** @import { Feature } from '../compat/feature' */
+/** @import { Arg, Send } from '../link' */
 /** @typedef {{user: string, scope: import('./scope').Scope}} Login */
 
-// A margin for login times. Client and server both round to milliseconds, and the server rejects a
-// login that has the same time as a revocation.
-const ROUNDING_MS = 2;
 const ADVICE = 'If another service has reset the password, call beginLogin after that';
 
 /** The log line for a login that the store has not saved. */
@@ -25,33 +23,30 @@ class AuthAge {
   #send;
   #namespace;
   #warn;
-  #option = new Feature('AUTHAGE');
+  #feature;
 
-  /** @param {unknown} client @param {string} namespace @param {(message: string) => void} warn */
-  constructor(client, namespace, warn) {
+  /**
+   * @param {unknown} client @param {string} namespace @param {(message: string) => void} warn
+   * @param {Feature} feature knows whether the server has the option AUTHAGE
+   */
+  constructor(client, namespace, warn, feature) {
     this.#client = client;
     this.#send = sender(client);
     this.#namespace = namespace;
     this.#warn = warn;
+    this.#feature = feature;
   }
 
-  /** @param {Login} login @param {boolean} isRetry @param {Parameters<Send>} command */
-  async send({ user, scope }, isRetry, ...[key, words, recognize]) {
-    // Wait for the connection with a PING, so that the request's age includes that wait.
-    if (isRetry || !isReady(this.#client)) {
-      await this.#send(key, ['PING']).catch((error) => {
-        if (!(error instanceof CloakroomError)) throw error;
-      });
-    }
-    const send = (/** @type {Word[]} */ more) => this.#send(key, [...words, ...more], recognize);
+  /** @param {Login & {isRetry: boolean}} login @param {Parameters<Send>} command */
+  async send({ user, scope, isRetry }, ...[key, args, recognize]) {
+    if (isRetry || !isReady(this.#client)) await this.#awaitConnection(key);
+    // A request that has revoked the user itself, as a password reset does, counts from then on.
     const start = Math.max(scope.start, revokedAt(scope, this.#namespace, user));
+    const sendWith = (/** @type {Arg[]} */ age) => this.#send(key, [...args, ...age], recognize);
     try {
-      return await this.#option.use(async (isKnown) => {
-        if (isKnown) return send(['AUTHAGE', Math.floor(monotonicNow() - start)]);
-        // Omit AUTHAT if this request revoked the user itself. TIME may come from another node's
-        // clock, which could date the login before that revocation.
-        return send(start > scope.start ? [] : await this.#authAt(start, key));
-      });
+      return await this.#feature.use(
+        () => sendWith(['AUTHAGE', Math.floor(monotonicNow() - start)]),
+        () => authAtOption(this.#send, key, scope, start).then(sendWith));
     } catch (cause) {
       if (!hasCode(cause, 'REVOKED')) throw cause;
       // Log the refusal here, because an automatic save has no caller that would see the error.
@@ -62,22 +57,17 @@ class AuthAge {
   }
 
   /**
-   * Builds the option that replaces AUTHAGE on a server before 0.5.0.
-   * @param {number} start @param {Word | undefined} key
+   * Waits until the server answers. A login that waited in the client's queue instead would arrive
+   * with too small an age, and could slip past a revocation.
+   * @param {Arg | undefined} key
    */
-  async #authAt(start, key) {
-    const age = monotonicNow() - start;
-    const now = await this.#serverTime(key) ?? realNow();
-    return ['AUTHAT', Math.floor(now - age) + ROUNDING_MS];
-  }
-
-  /**
-   * Returns the server's time in Unix milliseconds, or undefined if TIME is not allowed.
-   * @param {Word | undefined} key
-   */
-  #serverTime(key) {
-    return this.#send(key, ['TIME']).then(([seconds, micros]) => seconds * 1000 + micros / 1000,
-      unless('NOPERM'));
+  async #awaitConnection(key) {
+    try {
+      await this.#send(key, ['PING']);
+    } catch (error) {
+      const isReply = error instanceof CloakroomError;
+      if (!isReply) throw error;
+    }
   }
 }
 

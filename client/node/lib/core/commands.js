@@ -1,13 +1,13 @@
 // Sends the session commands of one namespace, and retries those that are safe to repeat.
 'use strict';
 const { monotonicNow, sleep } = require('../clock');
+const { ServerFeatures } = require('../compat/older-servers');
 const { tokenOf } = require('../ids');
 const { CloakroomError, hasCode, record, sender, text, unless } = require('../link');
 const { AuthAge } = require('./auth-age');
-const { Feature } = require('./feature');
 
 /** @import { Recognize } from '../connection' */
-/** @import { Word } from '../link' */
+/** @import { Arg } from '../link' */
 /** @import { Login } from './auth-age' */
 
 // The commands that have the same effect when they are sent again after a lost reply.
@@ -17,13 +17,34 @@ const RETRY_PAUSE_MS = 20;
 // The position of NOREUSE in `SESSION.ROTATE token TO id NOREUSE`.
 const NOREUSE_AT = 4;
 
+/**
+ * Whether a command may have taken effect although it has failed: the connection broke or timed out
+ * before the reply, or the server itself cannot tell.
+ * @param {unknown} error
+ */
+const isLostReply = (error) => !(error instanceof CloakroomError) || error.code === 'UNCERTAIN';
+
+/** @param {string} name @param {unknown} error */
+function mayRetry(name, error) {
+  if (isLostReply(error)) return IDEMPOTENT.includes(name);
+  return hasCode(error, 'TRYAGAIN');
+}
+
+/**
+ * Prepares a command for its retry after a lost reply. If the first ROTATE has taken effect, the
+ * old id is already replaced. With NOREUSE the server would refuse the retry for that reason.
+ * Without it, the server recognizes the repeat by the new id, and reports success.
+ * @param {string[]} command
+ */
+function allowRepeat(command) {
+  const refusesRepeat = command[0] === 'SESSION.ROTATE' && command[NOREUSE_AT] === 'NOREUSE';
+  if (refusesRepeat) command.splice(NOREUSE_AT, 1);
+}
+
 class Commands {
   #send;
   #authAge;
-  /** The options of server 0.4.0, which let a caller use an id that may have been replaced. */
-  oldIdOptions = new Feature('JOINED', 'NOREUSE', 'FOLLOW', 'EXCEPTHANDLE', 'NOSYNC');
-  /** The options of server 0.6.0 for writes that overlap, including the NOREUSE of ROTATE. */
-  overlapOptions = new Feature('SEEN', 'WITHVERSION', 'NOREUSE');
+  features = new ServerFeatures();
 
   /** @param {Pick<import('./sessions').Options, 'client' | 'namespace' | 'warn'>} options */
   constructor({ client, namespace, warn = console.warn }) {
@@ -31,34 +52,34 @@ class Commands {
     if (typeof namespace !== 'string' || !namespace) throw new TypeError('namespace is required');
     this.namespace = namespace;
     this.warn = warn;
-    this.#authAge = new AuthAge(client, namespace, warn);
+    this.#authAge = new AuthAge(client, namespace, warn, this.features.authAge);
   }
 
   /**
    * Sends a command whose first argument is the namespace.
-   * @param {string} name @param {...Word} words
+   * @param {string} name @param {...Arg} args
    */
-  inNamespace(name, ...words) {
-    return this.call(name, words[0], [this.namespace, ...words]);
+  inNamespace(name, ...args) {
+    return this.call(name, args[0], [this.namespace, ...args]);
   }
 
   /**
    * Sends a command that may log a user in.
    * @param {'CREATE' | 'PUT' | 'ROTATE'} name
-   * @param {Word[]} words the command's arguments, without the namespace @param {Login} [login]
+   * @param {Arg[]} args the command's arguments, without the namespace @param {Login} [login]
    */
-  issue(name, words, login) {
-    const all = name === 'ROTATE' ? [...words, 'NS', this.namespace] : [this.namespace, ...words];
-    return this.call(name, words[0], all, undefined, login);
+  issue(name, args, login) {
+    const all = name === 'ROTATE' ? [...args, 'NS', this.namespace] : [this.namespace, ...args];
+    return this.call(name, args[0], all, undefined, login);
   }
 
   /**
    * Sends SESSION.LOAD or SESSION.SAVE, whose replies begin with the session id.
    * @param {string} name @param {string} id
-   * @param {Word[]} words @param {Login} [login]
+   * @param {Arg[]} args @param {Login} [login]
    */
-  onId(name, id, words = [], login = undefined) {
-    return this.call(name, id, [this.namespace, id, ...words], (reply) => {
+  onId(name, id, args = [], login = undefined) {
+    return this.call(name, id, [this.namespace, id, ...args], (reply) => {
       if (!Array.isArray(reply)) return undefined;
       return reply[0] === id && (reply.length === 2) === (name === 'SAVE');
     }, login);
@@ -67,57 +88,61 @@ class Commands {
   /**
    * Sends a command whose first argument is a token.
    * @param {string} name @param {string} id
-   * @param {...Word} words
+   * @param {...Arg} args
    */
-  onToken(name, id, ...words) {
+  onToken(name, id, ...args) {
     const token = tokenOf(id);
-    return this.call(name, token, [token, ...words, 'NS', this.namespace]);
+    return this.call(name, token, [token, ...args, 'NS', this.namespace]);
   }
 
   /**
    * Sends a command with FOLLOW. The server then accepts a renewed id even after its grace period,
    * and counts no replaced id as token reuse.
-   * @param {string} name @param {string} id @param {...Word} words
+   * @param {string} name @param {string} id @param {...Arg} args
    */
-  follow(name, id, ...words) {
-    return this.oldIdOptions.use((isKnown) => (
-      this.onToken(name, id, ...words, ...(isKnown ? ['FOLLOW'] : []))));
+  follow(name, id, ...args) {
+    return this.features.oldIds.optional(['FOLLOW'], (follow) => (
+      this.onToken(name, id, ...args, ...follow)));
   }
 
   /**
    * Sends SESSION.GET with FOLLOW. The result is empty if the id leads to no session.
-   * @param {string} id @param {...Word} options
+   * @param {string} id @param {...Arg} options
    */
   async peek(id, ...options) {
-    return record(await this.follow('GET', id, ...options).catch(unless('REPLACED')));
+    const reply = await this.follow('GET', id, ...options).catch(unless('REPLACED'));
+    return record(reply);
   }
 
   /**
-   * Calls `send` with the option SEEN, or without it if there is no version or the server is old.
-   * @template T @param {number | undefined} version @param {(seen: Word[]) => Promise<T>} send
+   * Calls `send` with the option SEEN, if there is a version. The server then leaves out of a write
+   * the fields that SESSION.UPDATE has changed after that version.
+   * @template T @param {number | undefined} version @param {(seen: Arg[]) => Promise<T>} send
    */
   withSeen(version, send) {
     if (version === undefined) return send([]);
-    return this.overlapOptions.use((isKnown) => send(isKnown ? ['SEEN', version] : []));
+    return this.features.overlaps.optional(['SEEN', version], send);
   }
 
-  /** @param {string} name @param {Word | undefined} key @param {Word[]} words
-   * @param {Recognize} [recognize] @param {Login} [login] */
-  async call(name, key, words, recognize, login) {
-    const command = [`SESSION.${name}`, ...words.map(text)];
-    for (let giveUp; ; await sleep(RETRY_PAUSE_MS)) {
+  /**
+   * Sends a command. After a lost reply it repeats an idempotent one for up to RETRY_FOR_MS, which
+   * is the first half of the rule "a lost reply logs nobody out". failures.js has the second half.
+   * @param {string} name @param {Arg | undefined} key @param {Arg[]} args
+   * @param {Recognize} [recognize] @param {Login} [login]
+   */
+  async call(name, key, args, recognize, login) {
+    const command = [`SESSION.${name}`, ...args.map(text)];
+    let giveUpAt;
+    for (let isRetry = false; ; isRetry = true) {
       try {
-        return await (login ? this.#authAge.send(login, Boolean(giveUp), key, command, recognize)
-          : this.#send(key, command, recognize));
+        if (login) return await this.#authAge.send({ ...login, isRetry }, key, command, recognize);
+        return await this.#send(key, command, recognize);
       } catch (error) {
-        const isLost = !(error instanceof CloakroomError) || error.code === 'UNCERTAIN';
-        const mayRetry = isLost ? IDEMPOTENT.includes(name) : hasCode(error, 'TRYAGAIN');
-        giveUp ??= monotonicNow() + RETRY_FOR_MS;
-        if (!mayRetry || monotonicNow() > giveUp) throw error;
-        // With NOREUSE, the server would refuse to repeat a rotation that has taken effect.
-        const refusesRepeat = name === 'ROTATE' && command[NOREUSE_AT] === 'NOREUSE';
-        if (isLost && refusesRepeat) command.splice(NOREUSE_AT, 1);
+        giveUpAt ??= monotonicNow() + RETRY_FOR_MS;
+        if (!mayRetry(name, error) || monotonicNow() > giveUpAt) throw error;
+        if (isLostReply(error)) allowRepeat(command);
       }
+      await sleep(RETRY_PAUSE_MS);
     }
   }
 }

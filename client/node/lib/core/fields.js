@@ -228,7 +228,13 @@ function undoWith(undo, changes) {
  */
 function nextUndo({ undo, fields: from }, names, tag, until) {
   const entries = liveUndo(undo);
-  const fields = new Map(entries.at(-1)?.tag === tag ? entries.pop()?.fields : []);
+  // A further write under the same id adds to that id's entry.
+  const fields = new Map();
+  const last = entries.at(-1);
+  if (last?.tag === tag) {
+    entries.pop();
+    for (const [name, json] of last.fields) fields.set(name, json);
+  }
   for (const name of names) {
     if (!fields.has(name)) fields.set(name, from.get(name) ?? null);
   }

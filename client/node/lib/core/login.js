@@ -1,122 +1,201 @@
-// Logs a request in. In order of preference, a login replaces the id of the request's session,
-// joins the session of its twin, or begins a new session.
+// Logs a request in. `logIn` tries three steps, in this order:
+//   1. `rotateSession` gives the request's own session a new id. This is the usual case.
+//   2. `joinDuplicate` continues in the session that a duplicate login has just stored.
+//   3. `startNewSession` stores the login in a new session.
 //
-// A login as another user, or after a logout in the same request, cannot rotate the cookie's id. It
-// rotates a stand-in instead: an empty session whose id is derived from the cookie's. The server
-// then reports the stand-in as replaced while the new session lives, so late requests start none.
+// If a reply is lost, `Commands.call` repeats the command with the same new id. If that fails too,
+// `failWithValidId` in failures.js decides which cookie the browser gets, and no other step runs.
 'use strict';
 const { monotonicNow } = require('../clock');
-const { newId, standInId } = require('../ids');
-const { hasCode, noSession, unless } = require('../link');
+const { newId, placeholderId } = require('../ids');
+const { invariant } = require('../invariant');
+const { hasCode, noSession } = require('../link');
+const { rotateForLogin } = require('./changes');
+const { create } = require('./create');
+const { derivedIdOf, joinDuplicate } = require('./duplicate-login');
 const { JUST_REPLACED_MS } = require('./state');
-const { joinTwin, twinIdOf } = require('./twins');
-const { Change, create, update } = require('./writes');
 
-/** @import { Word } from '../link' */
+/** @import { Arg } from '../link' */
 /** @import { Session } from './session' */
+/** @import { Stored } from './state' */
 
 /**
  * @typedef {object} Attempt
  * @property {'login' | 'reauth'} call
  * @property {string} user
- * @property {string} [id] the new id, if the caller has chosen it. Such a login has no twins.
- * @property {Word[]} [options] for the rotation of an existing session
+ * @property {string} [id] the new id, if the caller has chosen it. There is then no derived id.
+ * @property {Arg[]} [options] for the rotation of an existing session
  */
 
-/**
- * Replaces the id of the request's session. Resolves to false if that id is no longer current.
- * @param {Session} session @param {Attempt} attempt @param {string} [twinId]
- */
-async function rotate(session, { user, id, options }, twinId) {
-  const rotateTo = (/** @type {string} */ to) => (
-    update(session, Change.LOGIN, { user, id: to, options, isShared: to === twinId }));
-  const rotateAlone = () => rotateTo(id ?? newId(user));
-  try {
-    if (twinId) {
-      // An older server cannot tell a twin from a retry, and would drop the twin's changes.
-      await session.sessions.overlapOptions
-        .use((isKnown) => (isKnown ? rotateTo(twinId) : rotateAlone()))
-        .catch((error) => (hasCode(error, 'EXISTS') ? rotateAlone() : Promise.reject(error)));
-    } else {
-      await rotateAlone();
-    }
-    return true;
-  } catch (error) {
-    unless('NOSESSION')(error);
-    return false;
-  }
-}
-
-/**
- * Begins a new session by rotating the stand-in. Resolves to whether it did: only one request can.
- * @param {Session} session @param {string} user @param {string} id
- */
-function rotateStandIn(session, user, id) {
-  const { cookieId, sessions } = session;
-  const standIn = standInId(cookieId);
-  return sessions.overlapOptions.use(async (isKnown) => {
-    // A PUT of a replaced id would count as token reuse.
-    if (!isKnown || await sessions.replacementOf(standIn)) return false;
-    await sessions.issue('PUT', [standIn, '', 'NX', 'IDLE', JUST_REPLACED_MS / 1000]);
-    await create(session, user, id, standIn);
-    return true;
-  }).catch((error) => {
-    if (session.id === id) throw error; // The login has taken effect.
-    unless('NOSESSION', 'REPLACED', 'EXISTS', 'QUOTA')(error);
-    return false;
-  });
-}
-
-/**
- * Begins a new session, and ends the request's previous login.
- * @param {Session} session @param {Attempt} attempt @param {string} [twinId]
- */
-async function restart(session, { user, id = newId(user) }, twinId) {
-  const previous = session.stored;
-  const isLive = await session.noteMissed();
-  const { cookieId, abandonedReadAt } = session;
-  const replacesCookie = cookieId && (isLive || abandonedReadAt !== undefined);
-  // A cookie whose session is long gone must not decide the new id, or an ended id could come back.
-  const wasJustLive = isLive || monotonicNow() - Number(abandonedReadAt) < JUST_REPLACED_MS;
-  // If the id was only renewed, the session would otherwise be listed as a second device.
-  if (previous.user === user) await session.end();
-  try {
-    if (replacesCookie) {
-      if (await rotateStandIn(session, user, (wasJustLive && twinId) || id)) return;
-      if (twinId && await joinTwin(session, user, twinId)) return;
-    }
-    await create(session, user, id);
-  } finally {
-    // End another user's session last, so that a rejected login leaves it intact.
-    const hasSwitched = previous.user && previous.user !== user && session.id !== previous.id;
-    if (hasSwitched) await session.sessions.destroy(previous.id, true);
-  }
-}
-
-/**
- * Whether a login may begin a new session, after it has failed to continue the request's own.
- * @param {Session} session @param {Attempt} attempt
- */
-async function mayRestart(session, { call }) {
-  // A new session would be unbound, and the application may not have checked a password.
-  if (session.user && session.device?.cookie) return false;
-  if (call === 'login') return true;
-  const devices = await session.devices();
-  return devices.some(({ current }) => current); // `reauth` must not undo a logout.
-}
+/** What has become of the cookie id's session, when a login starts a new one. */
+const Previous = Object.freeze({
+  /** There was none, or the login has nothing left to replace. */
+  NONE: 'none',
+  /** It is logged in, or this request has left it within the last JUST_REPLACED_MS. */
+  RECENT: 'recent',
+  /** This request has left it, and had read it longer ago. */
+  OLD: 'old',
+});
 
 /** @param {Session} session @param {Attempt} attempt */
 async function logIn(session, attempt) {
   const { call, user } = attempt;
-  if (session.cookieIds.length > 1) await session.noteStandIn();
-  const twinId = attempt.id ? undefined : twinIdOf(session, user, call);
-  const isOwn = session.id !== '' && [user, ''].includes(session.user);
-  const hasRotated = isOwn && await rotate(session, attempt, twinId);
+  // Of a cookie with two ids, find the one that a duplicate login would derive its id from.
+  if (session.cookieIds.length > 1) await session.checkPlaceholders();
+  const derivedId = attempt.id ? undefined : derivedIdOf(session, user, call);
+  const hasOwnSession = session.id !== '' && [user, ''].includes(session.user);
+  if (hasOwnSession) {
+    const hasRotated = await rotateSession(session, attempt, derivedId);
+    if (hasRotated) return;
+  }
+  if (derivedId) {
+    const hasJoined = await joinDuplicate(session, user, derivedId);
+    if (hasJoined) return;
+  }
+  if (hasOwnSession) {
+    const isAllowed = await mayStartNewSession(session, attempt);
+    if (!isAllowed) throw noSession();
+  }
+  await startNewSession(session, attempt, derivedId);
+}
+
+/**
+ * Gives the request's own session a new id. Resolves to false if another request has ended that
+ * session or replaced its id.
+ * @param {Session} session @param {Attempt} attempt @param {string} [derivedId]
+ */
+async function rotateSession(session, attempt, derivedId) {
+  try {
+    if (derivedId) await rotateToDerivedId(session, attempt, derivedId);
+    else await rotateToOwnId(session, attempt);
+    return true;
+  } catch (error) {
+    if (!hasCode(error, 'NOSESSION')) throw error;
+    return false;
+  }
+}
+
+/** Rotates to an id that no other request knows. @param {Session} session
+ * @param {Attempt} attempt */
+function rotateToOwnId(session, { user, id, options }) {
+  return rotateForLogin(session, { user, id: id ?? newId(user), options });
+}
+
+/** @param {Session} session @param {Attempt} attempt @param {string} derivedId */
+async function rotateToDerivedId(session, attempt, derivedId) {
+  const { user, options } = attempt;
+  try {
+    // A server before 0.6.0 would take a duplicate login for a retry, and drop its changes.
+    await session.sessions.features.overlaps.use(
+      () => rotateForLogin(session, { user, id: derivedId, options, isDerived: true }),
+      () => rotateToOwnId(session, attempt));
+  } catch (error) {
+    if (!hasCode(error, 'EXISTS')) throw error;
+    await rotateToOwnId(session, attempt); // Another session has, or has had, the derived id.
+  }
+}
+
+/**
+ * Whether a login may start a new session, after it has failed to rotate the request's own.
+ * @param {Session} session @param {Attempt} attempt
+ */
+async function mayStartNewSession(session, { call }) {
+  // A new session would be unbound, and the application may not have checked a password.
+  if (session.user && session.device?.cookie) return false;
+  if (call === 'login') return true;
+  // `reauth` must not undo a logout. It may go on only if another request has merely renewed the
+  // id, so that the session is still among the user's devices.
+  const devices = await session.devices();
+  return devices.some(({ current }) => current);
+}
+
+/**
+ * Stores the login in a new session, and ends the request's previous login.
+ * @param {Session} session @param {Attempt} attempt @param {string} [derivedId]
+ */
+async function startNewSession(session, { user, id = newId(user) }, derivedId) {
+  const previous = session.stored;
+  const stillLoggedIn = await session.fetchConcurrentChanges();
+  const kind = classifyPrevious(session, stillLoggedIn);
+  // Another request may have renewed this user's session. It would stay as a second device, and
+  // could keep the new one out by the session limit. So it is ended first.
+  if (previous.user === user) await session.end();
+  try {
+    if (kind === Previous.NONE) await create(session, { user, id });
+    else await replaceCookieSession(session, kind, { user, id, derivedId });
+  } finally {
+    await endPreviousSession(session, previous, user);
+  }
+}
+
+/** @param {Session} session @param {Stored | undefined} stillLoggedIn the previous session */
+function classifyPrevious({ cookieId, abandonedReadAt }, stillLoggedIn) {
+  if (!cookieId) return Previous.NONE;
+  if (stillLoggedIn) return Previous.RECENT;
+  if (abandonedReadAt === undefined) return Previous.NONE;
+  return monotonicNow() - abandonedReadAt < JUST_REPLACED_MS ? Previous.RECENT : Previous.OLD;
+}
+
+/**
+ * Stores a new session that takes the place of the cookie id's, by way of the placeholder.
+ * @param {Session} session @param {typeof Previous[keyof Previous]} kind
+ * @param {{user: string, id: string, derivedId?: string}} login
+ */
+async function replaceCookieSession(session, kind, { user, id, derivedId }) {
+  // Suppose that a slow request logs in long after a duplicate has used the derived id, and that
+  // session has ended since. Deriving the id again would bring an ended id back.
+  const nextId = derivedId && kind === Previous.RECENT ? derivedId : id;
+  const hasRotated = await rotatePlaceholder(session, user, nextId);
   if (hasRotated) return;
-  const hasJoined = twinId && await joinTwin(session, user, twinId);
-  if (hasJoined) return;
-  if (isOwn && !await mayRestart(session, attempt)) throw noSession();
-  await restart(session, attempt, twinId);
+  if (derivedId) {
+    // A duplicate login may have rotated the placeholder since `logIn` looked for one.
+    const hasJoined = await joinDuplicate(session, user, derivedId);
+    if (hasJoined) return;
+  }
+  await create(session, { user, id });
+}
+
+/**
+ * Starts a new session by rotating the placeholder. Resolves to whether it did: of the requests
+ * with one cookie id, only the first can.
+ *
+ * Suppose that Ana's browser logs in as Bob while another of its requests is on its way. Her
+ * session cannot be rotated to Bob, so it ends, and the late request finds no session. If that
+ * request started one, its cookie would overwrite Bob's. So the login creates an empty session
+ * whose id is a hash of the cookie id, and rotates that. The late request sees in
+ * `checkPlaceholders` that it was replaced, and follows the rule "a replaced id starts no session".
+ * @param {Session} session @param {string} user @param {string} id
+ */
+async function rotatePlaceholder(session, user, id) {
+  const { cookieId, sessions } = session;
+  invariant(cookieId, 'a placeholder belongs to a cookie id');
+  const placeholder = placeholderId(cookieId);
+  const rotate = async () => {
+    // Ask first, because a PUT of a replaced id would count as token reuse.
+    const replaced = await sessions.replacementOf(placeholder);
+    if (replaced) return false;
+    await sessions.issue('PUT', [placeholder, '', 'NX', 'IDLE', JUST_REPLACED_MS / 1000]);
+    await create(session, { user, id, placeholder });
+    return true;
+  };
+  try {
+    return await sessions.features.overlaps.use(rotate, async () => false);
+  } catch (error) {
+    const hasTakenEffect = session.id === id;
+    const isUnavailable = hasCode(error, 'NOSESSION', 'REPLACED', 'EXISTS', 'QUOTA');
+    if (hasTakenEffect || !isUnavailable) throw error;
+    return false;
+  }
+}
+
+/**
+ * Ends another user's session once the new one is stored. A refused login leaves it intact.
+ * @param {Session} session @param {Stored} previous @param {string} user who is logging in
+ */
+async function endPreviousSession(session, previous, user) {
+  const wasOtherUsers = previous.user !== '' && previous.user !== user;
+  const isNewStored = session.id !== previous.id;
+  if (wasOtherUsers && isNewStored) await session.sessions.destroyOwn(previous.id);
 }
 
 /**
@@ -130,8 +209,9 @@ async function logInDevice(session, attempt) {
   } catch (error) {
     // If a browser lost its device key, its old session still counts towards the session limit.
     // End that session and retry, so that the user is not locked out.
-    const mayBeInTheWay = refusedId && hasCode(error, 'SESSLIMIT');
-    if (!mayBeInTheWay || await sessions.userOf(refusedId) !== attempt.user) throw error;
+    if (!refusedId || !hasCode(error, 'SESSLIMIT')) throw error;
+    const refusedUser = await sessions.userOf(refusedId);
+    if (refusedUser !== attempt.user) throw error;
     await sessions.destroy(refusedId);
     await logIn(session, attempt);
   } finally {

@@ -5,6 +5,7 @@
 const { AsyncLocalStorage } = require('node:async_hooks');
 const { channel } = require('node:diagnostics_channel');
 const { monotonicNow } = require('../clock');
+const { singleton } = require('../singleton');
 
 /**
  * @typedef {object} Scope A request's context. Times come from `monotonicNow`.
@@ -28,15 +29,18 @@ const requests = channel('http.server.request.start');
  * attached to a diagnostics channel, because every copy gets the same channel object.
  * @type {{context: AsyncLocalStorage<Scope>, outside: Scope, isTracking?: boolean}}
  */
-const shared = /** @type {any} */ (requests)[SCOPE]
-  ??= { context: new AsyncLocalStorage(), outside: { start: 0 } };
+const shared = singleton(requests, 'cloakroom-session scope', () => (
+  { context: new AsyncLocalStorage(), outside: { start: 0 } }));
 const { context, outside } = shared;
 
 /** @param {Scope} [outer] @returns {Scope} */
 const newScope = (outer) => ({ start: monotonicNow(), outer });
 
 /** @param {any} req @param {any} [res] @returns {Scope} */
-const scopeOf = (req, res) => (req[SCOPE] ??= { start: monotonicNow(), req, res });
+function scopeOf(req, res) {
+  req[SCOPE] ??= { start: monotonicNow(), req, res };
+  return req[SCOPE];
+}
 
 const currentScope = () => context.getStore();
 
@@ -74,7 +78,8 @@ function trackRequests() {
   if (shared.isTracking) return;
   shared.isTracking = true;
   requests.subscribe((/** @type {any} */ { request, response }) => {
-    const [scope, { emit }] = [scopeOf(request, response), request];
+    const scope = scopeOf(request, response);
+    const { emit } = request;
     context.enterWith(scope);
     // From Node 24 on, `enterWith` does not reach the events of the request's body.
     request.emit = (/** @type {unknown[]} */ ...args) => (
@@ -90,19 +95,25 @@ function trackRequests() {
  */
 function asOwnRevocation(revoking, namespace, user, scope = currentScope() ?? outside) {
   return revoking.finally(() => {
-    const [revoked, key] = [scope.revoked ??= new Map(), `${namespace}\0${user}`];
+    scope.revoked ??= new Map();
+    const { revoked } = scope;
+    const key = `${namespace}\0${user}`;
+    // Insert the key anew, so that the oldest revocation is always the first.
     revoked.delete(key);
     revoked.set(key, monotonicNow());
-    if (revoked.size > REVOCATIONS_MAX) revoked.delete(revoked.keys().next().value);
+    const [oldest] = revoked.keys();
+    if (revoked.size > REVOCATIONS_MAX) revoked.delete(oldest);
   });
 }
 
 /** Returns when the request last revoked all of the user's sessions, or 0 if it never did.
  * @param {Scope | undefined} scope @param {string} namespace @param {string} user
  * @returns {number} */
-const revokedAt = (scope, namespace, user) => (!scope ? 0 : Math.max(
-  ...[user, ''].map((name) => scope.revoked?.get(`${namespace}\0${name}`) ?? 0),
-  revokedAt(scope.outer, namespace, user)));
+function revokedAt(scope, namespace, user) {
+  if (!scope) return 0;
+  const timeOf = (/** @type {string} */ name) => scope.revoked?.get(`${namespace}\0${name}`) ?? 0;
+  return Math.max(timeOf(user), timeOf(''), revokedAt(scope.outer, namespace, user));
+}
 
 module.exports = {
   asOwnRevocation, beginLogin, callerScope, currentScope, enterScope, newScope, revokedAt, runIn,

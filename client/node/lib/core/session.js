@@ -2,30 +2,37 @@
 // and calls must not overlap. The caller must then send `cookie` to the browser, even after an
 // error.
 'use strict';
-const { monotonicNow, realNow } = require('../clock');
-const { eitherId, newId, standInId } = require('../ids');
-const { hasCode, noSession, unless } = require('../link');
-const { changedNames, decode, encode, hiddenFields, isShutOut, withChanges } = require('./fields');
+const { monotonicNow } = require('../clock');
+const { CORE_METHODS, addOlderNames } = require('../compat/older-names');
+const { eitherId, newId, placeholderId } = require('../ids');
+const { invariant } = require('../invariant');
+const { noSession } = require('../link');
+const { saveChanges } = require('./changes');
+const { ConcurrentChanges } = require('./concurrent-changes');
+const { increment } = require('./counter');
+const { create } = require('./create');
+const { changedNames, decode, encode, withChanges } = require('./fields');
 const { logIn, logInDevice } = require('./login');
-const { MissedChanges } = require('./missed');
-const { State, isRecent, nothing } = require('./state');
-const { showChanges } = require('./update');
-const {
-  Change, checkNewest, create, dropExpiredUndo, failWrite, idleOption, update,
-} = require('./writes');
+const { discard, end, logOutDevice, removeUser } = require('./logout');
+const { checkForRenewal, dropExpiredUndo, renew } = require('./renewal');
+const { State, isRecent, notStored } = require('./state');
+const { idleOption } = require('./timeouts');
+const { showChanges } = require('./update-all');
 
-/** @import { Word } from '../link' */
+/** @import { Arg } from '../link' */
 /** @import { Changes, Data } from './fields' */
 /** @import { Purpose, Sessions } from './sessions' */
 /** @import { Stored } from './state' */
 
-const CLOCK_SKEW_MS = 60000; // The tolerated clock difference between workers.
 const COOKIE_IN_TRANSIT_MS = 30000;
 
 class Session {
   /** Returns the metadata for the device list. @type {() => import('../../core').Meta} */
   meta = () => ({});
-  /** Describes the request, if it can have twins. @type {() => import('./twins').Form | void} */
+  /**
+   * Describes the request, so that a login can derive its id.
+   * @type {() => import('./duplicate-login').Form | void}
+   */
   form = () => {};
   /**
    * The ids with which the request arrived, even without a session. Of two, only the one that was
@@ -36,7 +43,7 @@ class Session {
   /** The `readAt` of the session that the request has left, if any. @type {number | undefined} */
   abandonedReadAt;
   /** Whether the request itself has ended a session. */
-  hasLeft = false;
+  hasEndedOwnSession = false;
   /** The id from the cookie, if that session is bound to another device. */
   refusedId = '';
   /** Whether the next commit must write the device metadata. */
@@ -44,23 +51,23 @@ class Session {
   /** The latest time until which the previous session id may work, or 0 without a renewal. */
   graceUntil = 0;
   /** Whether a socket or stream uses this session, possibly even after its id is renewed. */
-  isHeld = false;
+  hasSocketAccess = false;
   /**
    * The device binding, which is notified of logins and logouts.
-   * @type {import('../device').Device | undefined}
+   * @type {import('../device-state').Device | undefined}
    */
   device;
   /** The request context, required for logins. @type {import('./scope').Scope | undefined} */
   scope;
-  missed = new MissedChanges();
+  concurrent = new ConcurrentChanges();
 
   /** @param {Sessions} sessions @param {Stored} [stored] */
-  constructor(sessions, stored = nothing()) {
+  constructor(sessions, stored = notStored()) {
     this.sessions = sessions;
     this.stored = stored;
     /** The id, if it was already superseded when the request arrived. It may then be stolen. */
     this.outdatedId = stored.state === State.SUPERSEDED ? stored.id : undefined;
-    /** The data that `commit`, `login`, `logout` and `renew` store. */
+    /** The data that `commit`, `login`, `removeUser` and `renew` store. */
     this.data = decode(stored.fields);
   }
 
@@ -80,7 +87,7 @@ class Session {
     return id && unconfirmedId ? eitherId(unconfirmedId, id) : id;
   }
 
-  /** The id from which twins derive their new id and their stand-in. */
+  /** The id with which the request arrived. A login derives its id and its placeholder from it. */
   get cookieId() {
     return this.cookieIds.at(-1) ?? '';
   }
@@ -93,30 +100,38 @@ class Session {
     return this.stored.replaced;
   }
 
+  /** Whether the request has failed the device check. */
   get isRefused() {
     return Boolean(this.refusedId);
   }
 
+  /** Whether the request arrived with a superseded id, and still has it. */
   get isOutdated() {
     return this.id === this.outdatedId;
   }
 
   /** Whether this is a socket that opened in time, and so outlasts the grace period. */
   get followsRenewals() {
-    return this.isHeld && !this.isOutdated;
+    return this.hasSocketAccess && !this.isOutdated;
   }
 
   get hasEnded() {
     return this.stored.state === State.ENDED;
   }
 
-  /** Whether the session was renewed or ended elsewhere, so its cookie must not be resent. */
+  /**
+   * Whether another request has renewed or ended the session. By the rule "a late response keeps
+   * the newer cookie", the id must not be sent again.
+   */
   get isStale() {
     return this.stored.state === State.SUPERSEDED || this.hasEnded;
   }
 
-  /** Whether a new session's cookie could overwrite the one that has just replaced this id. */
-  get isJustReplaced() {
+  /**
+   * Whether the request is late: another one has replaced the cookie id a moment ago. The cookie of
+   * a new session would overwrite the one that the browser has just received.
+   */
+  get cookieWasReplaced() {
     return isRecent(this.replaced);
   }
 
@@ -126,14 +141,18 @@ class Session {
   }
 
   /** How a socket rereads this session. @returns {Purpose} */
-  get heldPurpose() {
+  get socketPurpose() {
     return this.isOutdated ? 'outdated' : 'reload';
   }
 
   /** Returns the handle of the user's session. Only a new session has to fetch it. */
   async handle() {
     if (!this.user) return undefined;
-    this.stored.handle ??= (await this.sessions.peek(this.id, 'NODATA', 'NOTOUCH')).handle;
+    const { stored } = this;
+    if (stored.handle === undefined) {
+      const found = await this.sessions.peek(this.id, 'NODATA', 'NOTOUCH');
+      stored.handle = found.handle;
+    }
     return this.stored.handle;
   }
 
@@ -146,17 +165,17 @@ class Session {
   }
 
   /** Records that the id no longer opens the session, and finds out whether it was replaced. */
-  async noteEnded() {
+  async markEnded() {
     this.stored.state = State.ENDED;
     this.stored.replaced = await this.sessions.replacementOf(this.id);
-    if (!this.isHeld) await this.reportReuse();
+    if (!this.hasSocketAccess) await this.reportReuse();
   }
 
-  /** Finds out whether a login has just replaced the stand-in of one of the cookie's ids. */
-  async noteStandIn() {
+  /** Finds out whether a login has just rotated the placeholder of one of the cookie's ids. */
+  async checkPlaceholders() {
     for (const id of this.cookieIds) {
-      if (this.isJustReplaced) return;
-      const replaced = await this.sessions.replacementOf(standInId(id));
+      if (this.cookieWasReplaced) return;
+      const replaced = await this.sessions.replacementOf(placeholderId(id));
       if (!isRecent(replaced)) continue;
       this.stored.replaced = replaced;
       this.cookieIds = [id];
@@ -169,24 +188,24 @@ class Session {
     if (!stored) throw noSession();
     this.stored = stored;
     this.data = decode(stored.fields);
-    this.missed.forget();
+    this.concurrent.forget();
   }
 
   /**
    * Records concurrent changes before the data are copied to another session.
    * @returns {Promise<Stored | undefined>} the session, if its user is still logged in
    */
-  async noteMissed() {
+  async fetchConcurrentChanges() {
     if (!this.user) return undefined;
-    const purpose = this.isHeld ? this.heldPurpose : 'socket';
+    const purpose = this.hasSocketAccess ? this.socketPurpose : 'socket';
     const found = await this.sessions.readUpdates(this.id, purpose, this.stored.seen);
-    this.missed.note(this.stored, found);
+    this.concurrent.record(this.stored, found);
     return found?.user === this.user ? found : undefined;
   }
 
-  /** Like `noteMissed`, but `missed` then protects the updates so far, in place of SEEN. */
+  /** Like `fetchConcurrentChanges`, but `concurrent` then protects these updates, and not SEEN. */
   async catchUp() {
-    const found = await this.noteMissed();
+    const found = await this.fetchConcurrentChanges();
     if (found) this.stored.seen = found.version;
     return found;
   }
@@ -195,11 +214,11 @@ class Session {
    * Applies the request's own `updateAllDevices`, and lets it write those keys again.
    * @param {Changes} changes @param {...Data} copies other copies of the data to update
    */
-  async adopt(changes, ...copies) {
+  async applyOwnUpdate(changes, ...copies) {
     this.stored.fields = withChanges(this.stored.fields, changes);
     for (const data of [this.data, ...copies]) showChanges(data, changes, this.storedData());
     await this.catchUp();
-    this.missed.forget(changes.keys());
+    this.concurrent.forget(changes.keys());
   }
 
   /** The keys in which `data` differs from what is stored. @param {Data} data */
@@ -219,32 +238,43 @@ class Session {
   }
 
   /**
-   * Stores the changes. Fails with NOSESSION if the session has ended. If the request must not
-   * start a session, its data last only until the response.
+   * Stores the changes. Fails with NOSESSION if the session has ended, as after another request's
+   * logout: see `failWrite` in failures.js.
    * @param {string} [id] the id to use if the session is new
    */
   async commit(id) {
-    if (!this.id) {
-      await this.noteStandIn();
-      // After a failed device check, data can only go into a guest session, which needs a cookie.
-      const lacksGuestCookie = this.isRefused && (!this.device || (this.isHeld && !id));
-      if (this.isJustReplaced || lacksGuestCookie) this.stored.fields = encode(this.data);
-      else await create(this, '', id ?? newId());
-      return;
-    }
+    if (!this.id) return this.#startAnonymousSession(id);
     if (!this.lacksMeta && !this.changedKeys(this.data).length) return;
     const { version } = this.stored;
-    await update(this, Change.SAVE);
-    if (this.stored.version !== version + 1) await checkNewest(this);
+    await saveChanges(this);
+    const othersHaveWritten = this.stored.version !== version + 1;
+    if (othersHaveWritten) await checkForRenewal(this);
     else await dropExpiredUndo(this);
+  }
+
+  /**
+   * Creates the request's first session. If it must not, as by the rule "a replaced id starts no
+   * session", the data last only until the response.
+   * @param {string} [id]
+   */
+  async #startAnonymousSession(id) {
+    await this.checkPlaceholders();
+    // After a failed device check, data can only go into a guest session, which needs a cookie.
+    const lacksGuestCookie = this.isRefused && (!this.device || (this.hasSocketAccess && !id));
+    if (this.cookieWasReplaced || lacksGuestCookie) {
+      this.stored.fields = encode(this.data);
+      return;
+    }
+    await create(this, { user: '', id: id ?? newId() });
   }
 
   /**
    * Logs in under a new id. Earlier ids stop working at once.
    * @param {string} user @param {string} [id] the new id, if it is already decided
-   * @param {Word[]} [options] for the rotation of an existing session
+   * @param {Arg[]} [options] for the rotation of an existing session
    */
   login(user, id, options) {
+    invariant(user, 'a login has a user');
     return logInDevice(this, { call: 'login', user, id, options });
   }
 
@@ -253,88 +283,50 @@ class Session {
    * @param {string} [id] the new id, if it is already decided
    */
   reauth(id) {
+    invariant(this.user, 'only a logged-in session is reauthenticated');
     return logIn(this, { call: 'reauth', user: this.user, id });
-  }
-
-  /** Logs the user out. The session keeps its id and data, unless it has already ended. */
-  async logout() {
-    if (this.isRefused) return void await this.destroy();
-    await this.logOutDevice();
-    await this.noteMissed(); // The request may log the same user in again, with copied data.
-    try {
-      return await update(this, Change.LOGOUT, { user: '' });
-    } catch (error) {
-      unless('NOSESSION')(error);
-    }
-    const found = await this.read();
-    // Another request, or an earlier attempt of this command, has already logged out.
-    if (found && !found.user) {
-      this.stored = { ...found, fields: this.stored.fields };
-      return this.commit();
-    }
-    await this.end(); // Ends the session even if it was renewed meanwhile.
-    Object.assign(this.stored, { user: '', fields: encode(this.data) });
   }
 
   /**
    * Replaces the session id, unless another request just did. If logged in, the old id stays valid
    * for a grace period.
    */
-  async renew(id = newId(this.user || this.id)) {
+  renew(id = newId(this.user || this.id)) {
     if (!this.id) return this.commit(id);
-    const grace = this.user ? this.sessions.graceMs : 0;
-    if (grace) this.graceUntil = realNow() + grace + CLOCK_SKEW_MS;
-    try {
-      await update(this, Change.RENEWAL, { id, options: ['GRACE', grace] });
-    } catch (error) {
-      const found = hasCode(error, 'NOSESSION') ? await this.read() : undefined;
-      if (found?.user !== this.user) throw error;
-      const { fields, seen } = this.stored;
-      this.stored = { ...found, fields, seen, state: State.SUPERSEDED, isBehind: true };
-      await this.commit();
-    }
+    return renew(this, id);
+  }
+
+  /** Ends the login. The session keeps its id and data, unless it has already ended. */
+  removeUser() {
+    return removeUser(this);
   }
 
   /** Ends the session, and resolves to whether it existed. A later commit creates a new session. */
-  async destroy() {
-    if (this.device || this.isRefused) await this.logOutDevice();
-    return this.discard();
+  async logOut() {
+    if (this.device || this.isRefused) await logOutDevice(this);
+    return discard(this);
   }
 
   /** Deletes the device cookie at logout, and ends a session that failed the device check. */
-  async logOutDevice() {
-    this.device?.deleteCookie();
-    if (this.refusedId) await this.sessions.destroy(this.refusedId, this.isHeld);
-    this.refusedId = '';
-    this.device?.endGuest();
+  logOutDevice() {
+    return logOutDevice(this);
   }
 
-  /** Ends the session. Unlike `destroy`, it leaves a session bound to another device intact. */
-  async discard() {
-    const wasLive = await this.end();
-    this.hasLeft ||= wasLive;
-    if (wasLive) this.stored.replaced = undefined;
-    else if (this.id) await this.noteEnded();
-    this.abandon();
-    return wasLive;
+  /** Ends the session. Unlike `logOut`, it leaves a session bound to another device intact. */
+  discard() {
+    return discard(this);
   }
 
   /** Continues without a session, and sends no command. */
   abandon() {
     if (this.id) this.abandonedReadAt = this.stored.readAt;
-    this.stored = { ...nothing(), replaced: this.replaced };
+    this.stored = { ...notStored(), replaced: this.replaced };
     this.lacksMeta = false;
   }
 
   /** Ends the session, even under a renewed id. This object keeps the id and the data. */
-  async end() {
-    const { user, stored: { handle } } = this;
-    const id = this.id || (this.isJustReplaced && this.replaced?.id);
-    if (!id) return false;
-    const wasLive = await this.sessions.destroy(id, true);
-    // A socket may have outlasted more renewals than the server can follow.
-    const needsHandle = !wasLive && this.isHeld && user && handle;
-    return needsHandle ? this.sessions.logOutHandle(user, handle) : wasLive;
+  end() {
+    return end(this);
   }
 
   /** Restarts the session's idle timeout. @param {Data} data determines the new timeout */
@@ -357,60 +349,50 @@ class Session {
   }
 
   /** @param {string} key @param {number} by */
-  async increment(key, by) {
-    const expected = Number(this.stored.fields.get(key) ?? 0) + by;
-    const isUnstored = !this.id && (this.isRefused || this.isJustReplaced);
-    const value = isUnstored ? expected : await this.#incrementStored(key, by) ?? expected;
-    this.stored.fields.set(key, String(value));
-    this.data[key] = value;
-    return value;
+  increment(key, by) {
+    return increment(this, key, by);
   }
 
   /**
-   * Resolves to the counter's new value, or to undefined if a renewal may hide it from this id.
-   * @param {string} key @param {number} by
+   * Checks that no other request has replaced the session id. If the check fails, the request
+   * counts as superseded, and so sends no cookie.
    */
-  async #incrementStored(key, by) {
-    if (this.graceUntil) {
-      this.data = this.storedData();
-      await update(this, Change.SAVE, { alsoHidden: [key] });
+  async confirmId() {
+    try {
+      return await checkForRenewal(this);
+    } catch {
+      this.stored.state = State.SUPERSEDED;
+      return undefined;
     }
-    const total = await this.send('INCR', [key, by]).catch((error) => failWrite(this, error));
-    // No other request has a new visitor's id, and a check would count as the session's first read.
-    if (!this.cookieId && !this.user) return Number(total);
-    const marks = await this.confirmId();
-    const isHidden = !marks || isShutOut(marks, this.id, this.followsRenewals)
-      || hiddenFields(marks, this.id, this.followsRenewals).has(key);
-    return isHidden ? undefined : Number(total);
-  }
-
-  /** Checks that no other request has replaced the session id. On failure, no cookie is sent. */
-  confirmId() {
-    return checkNewest(this).catch(() => void (this.stored.state = State.SUPERSEDED));
   }
 
   /**
-   * Sends a command for this session, so that a login that has overtaken it causes no token reuse.
-   * SEEN ensures that by itself. FOLLOW also ignores the end of a grace period, so a doubtful id is
-   * checked first.
-   * @param {string} name @param {Word[]} words @param {Word[]} seen the option SEEN, if any
+   * Sends a command for this session.
+   *
+   * Suppose that another request logs in while this one runs. The server would take this request's
+   * old id for a stolen token, unless the command has the option SEEN or FOLLOW. FOLLOW also lets
+   * an id outlast its grace period, which only a socket may do. So a page whose grace period may be
+   * over first asks whether its id was replaced.
+   * @param {string} name @param {Arg[]} args @param {Arg[]} seen the option SEEN, if any
    */
-  async send(name, words, seen = []) {
+  async send(name, args, seen = []) {
     const { id, sessions, stored } = this;
-    if (seen.length && !this.followsRenewals) return sessions.onToken(name, id, ...words, ...seen);
+    if (this.followsRenewals) return sessions.follow(name, id, ...args, ...seen);
+    if (seen.length) return sessions.onToken(name, id, ...args, ...seen);
     const mayBePastGrace = this.isStale || monotonicNow() - stored.readAt >= sessions.graceMs;
-    const isDoubtful = this.user && !this.followsRenewals && mayBePastGrace;
-    if (isDoubtful && await sessions.replacementOf(id)) throw noSession();
-    return sessions.follow(name, id, ...words, ...seen);
+    if (this.user && mayBePastGrace) {
+      const replaced = await sessions.replacementOf(id);
+      if (replaced) throw noSession();
+    }
+    return sessions.follow(name, id, ...args);
   }
 
-  /**
-   * Reads the stored session, or returns undefined if its id is no longer valid.
-   * @param {Purpose} purpose the kind of read; ignored for sockets
-   */
-  read(purpose = 'page') {
-    return this.sessions.find(this.id, this.isHeld ? this.heldPurpose : purpose);
+  /** Reads the stored session, or returns undefined if its id is no longer valid. */
+  read() {
+    return this.sessions.find(this.id, this.hasSocketAccess ? this.socketPurpose : 'page');
   }
 }
+
+addOlderNames(Session, CORE_METHODS);
 
 module.exports = { Session };

@@ -1,15 +1,16 @@
 // Framework-independent access to the sessions of one namespace, with no per-request state.
 'use strict';
+const { explainUnavailable, olderReadOptions, revokeExceptId } = require('../compat/older-servers');
 const { idsOf, tokenOf } = require('../ids');
-const { CloakroomError, hasCode, noSession, option, pages, record, unless } = require('../link');
+const { hasCode, option, pages, record, unless } = require('../link');
 const { Commands } = require('./commands');
 const { hasTag, parseFull, parseJoined, viewOf } = require('./fields');
 const { asOwnRevocation, currentScope, trackRequests } = require('./scope');
 const { Session } = require('./session');
-const { idleOption } = require('./writes');
+const { idleOption } = require('./timeouts');
 
 /** @import * as api from '../../core' */
-/** @import { Word } from '../link' */
+/** @import { Arg } from '../link' */
 /** @import { Data, Fields } from './fields' */
 /** @import { Scope } from './scope' */
 /** @import { Replacement, Stored } from './state' */
@@ -32,7 +33,7 @@ const { idleOption } = require('./writes');
  *   with `outdated` if it opened with a superseded id.
  */
 
-// The SESSION.GET options for each kind of read. The last one of each needs server 0.4.0.
+// The SESSION.GET options for each kind of read.
 const READ_OPTIONS = {
   page: ['NOREUSE'],
   unknown: ['NOREUSE'],
@@ -66,17 +67,10 @@ function endedOf(reply) {
 }
 
 /**
- * Explains which version or permissions SESSION.READ and SESSION.UPDATE need.
- * @param {unknown} cause @returns {never}
+ * Returns the more recent of two replacements.
+ * @param {Replacement | undefined} first @param {Replacement} second
  */
-function explainUnavailable(cause) {
-  const isUnavailable = cause instanceof CloakroomError
-    && /^NOPERM|unknown command|needs version/.test(cause.message);
-  if (!isUnavailable) throw cause;
-  const remedy = cause.code === 'NOPERM' ? 'grant the account +session.read +session.update'
-    : 'upgrade all servers to Cloakroom 0.5.0';
-  throw new CloakroomError(`${cause.message}. To reach other sessions, ${remedy}`, { cause });
-}
+const moreRecent = (first, second) => (!first || second.agoMs < first.agoMs ? second : first);
 
 class Sessions extends Commands {
   #hasWarnedOfPreset = false;
@@ -97,26 +91,38 @@ class Sessions extends Commands {
   }
 
   /**
-   * Opens the session of a cookie. An unknown id yields an empty session.
+   * Opens the session of a cookie. An unknown id yields an empty session. After a lost reply, the
+   * cookie has two ids, and the first that opens a session counts.
    * @param {string} [cookie] @param {Purpose} [purpose]
-   * @param {() => Word[]} [check] the options of GET that describe the request's device
+   * @param {() => Arg[]} [check] the options of GET that describe the request's device
    */
   async open(cookie, purpose = 'page', check = undefined) {
     const ids = cookie ? idsOf(cookie) : [];
-    let stored, replaced;
+    let replaced;
     for (const id of ids) {
+      let stored;
       try {
-        stored ??= await this.read(id, purpose, check?.());
+        stored = await this.read(id, purpose, check?.());
       } catch (error) {
         if (hasCode(error, 'WRONGDEVICE')) return Object.assign(this.blank(), { refusedId: id });
-        const replacement = replacementIn(id, error);
-        if (!replaced || replacement.agoMs < replaced.agoMs) replaced = replacement;
+        replaced = moreRecent(replaced, replacementIn(id, error));
       }
+      if (!stored) continue;
+      const session = new Session(this, stored);
+      session.cookieIds = [id];
+      return session;
     }
-    const session = new Session(this, stored);
-    const lastValid = stored ?? replaced;
-    session.cookieIds = lastValid ? [lastValid.id] : ids;
-    if (stored) return session;
+    return this.#openWithoutSession(ids, replaced, purpose);
+  }
+
+  /**
+   * @param {string[]} ids the ids in the cookie, of which none opens a session
+   * @param {Replacement | undefined} replaced set if a login or renewal has ended one of them
+   * @param {Purpose} purpose
+   */
+  async #openWithoutSession(ids, replaced, purpose) {
+    const session = this.blank();
+    session.cookieIds = replaced ? [replaced.id] : ids;
     session.stored.replaced = replaced;
     if (purpose === 'page') await session.reportReuse();
     return session;
@@ -137,37 +143,47 @@ class Sessions extends Commands {
    * @returns {Promise<string | undefined>}
    */
   async userOf(id) {
-    const reading = this.onToken('GET', id, 'NODATA', 'NOTOUCH', 'NOREUSE');
-    return record(await reading.catch(unless('REPLACED'))).user;
+    const reply = await this.onToken('GET', id, 'NODATA', 'NOTOUCH', 'NOREUSE')
+      .catch(unless('REPLACED'));
+    return record(reply).user;
   }
 
   /**
    * Finds out whether a login or renewal has invalidated an id, and its session lives on.
    * @param {string} id @returns {Promise<Replacement | undefined>}
    */
-  replacementOf(id) {
-    return this.oldIdOptions.use(async (isKnown) => {
-      if (isKnown) await this.onToken('GET', id, 'NODATA', 'NOTOUCH', 'NOREUSE');
+  async replacementOf(id) {
+    const ask = () => this.onToken('GET', id, 'NODATA', 'NOTOUCH', 'NOREUSE');
+    try {
+      await this.features.oldIds.use(ask, async () => undefined);
       return undefined;
-    }).catch((error) => replacementIn(id, error));
+    } catch (error) {
+      return replacementIn(id, error);
+    }
   }
 
   /**
    * Reads a session. Fails with REPLACED if a login or renewal has invalidated the id.
-   * @param {string} id @param {Purpose} purpose @param {Word[]} check
+   * @param {string} id @param {Purpose} purpose @param {Arg[]} check
    * @returns {Promise<Stored | undefined>}
    */
   read(id, purpose = 'page', check = []) {
-    return this.oldIdOptions.use(async (isKnown) => {
-      if (!isKnown) return this.#readFull(id, purpose, check);
-      const token = tokenOf(id);
-      const words = [token, 'JOINED', ...READ_OPTIONS[purpose], ...check, 'NS', this.namespace];
-      const reply = await this.call('GET', token, words, (found) => hasTag(found, id));
-      if (reply === null) return undefined;
-      // The client decodes replies as UTF-8, which only an ASCII separator survives.
-      if (typeof reply === 'string' && reply[0] > '\x7f') return this.#readFull(id, purpose, check);
-      return viewOf(parseJoined(reply), id, purpose === 'reload', this.lifetimeIn);
-    });
+    return this.features.oldIds.use(
+      () => this.#readJoined(id, purpose, check), () => this.#readFull(id, purpose, check));
+  }
+
+  /**
+   * Reads a session as a single string, which clients parse fastest.
+   * @param {string} id @param {Purpose} purpose @param {Arg[]} check
+   */
+  async #readJoined(id, purpose, check) {
+    const token = tokenOf(id);
+    const args = [token, 'JOINED', ...READ_OPTIONS[purpose], ...check, 'NS', this.namespace];
+    const reply = await this.call('GET', token, args, (found) => hasTag(found, id));
+    if (reply === null) return undefined;
+    // The client decodes replies as UTF-8, which only an ASCII separator survives.
+    if (typeof reply === 'string' && reply[0] > '\x7f') return this.#readFull(id, purpose, check);
+    return viewOf(parseJoined(reply), id, purpose === 'reload', this.lifetimeIn);
   }
 
   /** Like `read`, but a replaced id has no session. @param {string} id @param {Purpose} purpose */
@@ -180,15 +196,16 @@ class Sessions extends Commands {
    * @param {string} id @param {Purpose} purpose @param {number} seen
    */
   readUpdates(id, purpose, seen) {
-    return this.withSeen(seen, (words) => this.#readFull(id, purpose, words))
+    return this.withSeen(seen, (args) => this.#readFull(id, purpose, args))
       .catch(unless('REPLACED'));
   }
 
-  /** @param {string} id @param {Purpose} purpose @param {Word[]} more */
+  /** @param {string} id @param {Purpose} purpose @param {Arg[]} more */
   async #readFull(id, purpose, more) {
     const options = READ_OPTIONS[purpose];
-    const reply = await this.oldIdOptions.use((isKnown) => (
-      this.onToken('GET', id, ...(isKnown ? options : options.slice(0, -1)), ...more)));
+    const get = (/** @type {string[]} */ known) => this.onToken('GET', id, ...known, ...more);
+    const reply = await this.features.oldIds.use(
+      () => get(options), () => get(olderReadOptions(options)));
     if (reply === null) return undefined;
     return viewOf(parseFull(reply), id, purpose === 'reload', this.lifetimeIn);
   }
@@ -200,12 +217,23 @@ class Sessions extends Commands {
 
   /**
    * Ends a session, and resolves to whether it existed.
-   * @param {string} id @param {boolean} isOwn whether the caller has opened the session with this
-   *   id, so that the id counts as no token reuse
+   * @param {string} id
    */
-  async destroy(id, isOwn = false) {
+  async destroy(id) {
     await this.retire?.(id);
-    return Number(await (isOwn ? this.follow('DESTROY', id) : this.onToken('DESTROY', id))) > 0;
+    const count = await this.onToken('DESTROY', id);
+    return Number(count) > 0;
+  }
+
+  /**
+   * Like `destroy`, for the id with which the caller has opened the session. It also reaches a
+   * session that was renewed meanwhile, and counts as no token reuse.
+   * @param {string} id
+   */
+  async destroyOwn(id) {
+    await this.retire?.(id);
+    const count = await this.follow('DESTROY', id);
+    return Number(count) > 0;
   }
 
   /** @param {string} user @param {string} [currentId] @returns {Promise<api.Device[]>} */
@@ -228,26 +256,27 @@ class Sessions extends Commands {
 
   /**
    * Sends SESSION.UPDATE, and resolves to the number of changed sessions.
-   * @param {string} user @param {...Word} words
+   * @param {string} user @param {...Arg} args
    */
-  updateDevices(user, ...words) {
-    return this.inNamespace('UPDATE', user, ...words).then(Number, explainUnavailable);
+  updateDevices(user, ...args) {
+    return this.inNamespace('UPDATE', user, ...args).then(Number, explainUnavailable);
   }
 
   /** @param {string} user @param {string} handle */
   async endDevice(user, handle) {
-    return user !== '' && Number(await this.inNamespace('REVOKE', user, 'HANDLE', 1, handle)) > 0;
+    if (user === '') return false;
+    const count = await this.inNamespace('REVOKE', user, 'HANDLE', 1, handle);
+    return Number(count) > 0;
   }
 
   /**
    * Ends a session by its handle. Unlike `endDevice`, this method does not wait for fsync.
    * @param {string} user @param {string} handle
    */
-  logOutHandle(user, handle) {
-    return this.oldIdOptions.use(async (isKnown) => {
-      const words = ['HANDLE', 1, handle, ...(isKnown ? ['NOSYNC'] : [])];
-      return Number(await this.inNamespace('REVOKE', user, ...words)) > 0;
-    });
+  async logOutHandle(user, handle) {
+    const count = await this.features.oldIds.optional(['NOSYNC'], (noSync) => (
+      this.inNamespace('REVOKE', user, 'HANDLE', 1, handle, ...noSync)));
+    return Number(count) > 0;
   }
 
   /**
@@ -261,7 +290,7 @@ class Sessions extends Commands {
     // If the request is revoking its own session, fetch concurrent changes first. Otherwise a later
     // login in this request would copy stale data into the new session.
     const own = scope ? undefined : currentScope()?.session;
-    if (own?.user === user) await own.noteMissed();
+    if (own?.user === user) await own.fetchConcurrentChanges();
     const except = option('EXCEPT', exceptId && tokenOf(exceptId));
     const revoking = this.inNamespace('REVOKE', user, 'ALL', ...except);
     return Number(await asOwnRevocation(revoking, this.namespace, user, scope));
@@ -278,23 +307,24 @@ class Sessions extends Commands {
    * @param {Scope} [scope] the caller's request context
    */
   endOthers(user, { handle, id }, scope) {
-    const revoking = this.oldIdOptions.use(async (isKnown) => {
-      if (!isKnown && !await this.find(id)) throw noSession();
-      const except = isKnown ? ['EXCEPTHANDLE', handle] : ['EXCEPT', tokenOf(id)];
-      return Number(await this.inNamespace('REVOKE', user, 'ALL', ...except));
-    });
-    return asOwnRevocation(revoking, this.namespace, user, scope);
+    const revoking = this.features.oldIds.use(
+      () => this.inNamespace('REVOKE', user, 'ALL', 'EXCEPTHANDLE', handle),
+      () => revokeExceptId(this, user, id));
+    return asOwnRevocation(revoking.then(Number), this.namespace, user, scope);
   }
 
   /** @param {string} [id] */
   async why(id) {
-    const reply = id && await this.onToken('WHY', id);
+    if (!id) return null;
+    const reply = await this.onToken('WHY', id);
     return reply ? endedOf(reply) : null;
   }
 
   /** @param {string} user @returns {Promise<api.EndedLogin[]>} */
   async ended(user) {
-    return user ? (await this.inNamespace('ENDED', user)).map(endedOf) : [];
+    if (!user) return [];
+    const replies = await this.inNamespace('ENDED', user);
+    return replies.map(endedOf);
   }
 
   /** @param {number} seconds */

@@ -1,4 +1,4 @@
-// A request's view of its stored session. tests/stores/contract defines each state.
+// A request's view of its stored session. docs/store-rules.md#states defines each state.
 'use strict';
 
 // For how long after a login or renewal a request with the old id counts as one that left the
@@ -40,7 +40,7 @@ const State = Object.freeze({
  */
 
 /** @returns {Stored} */
-const nothing = () => (
+const notStored = () => (
   { state: State.NEW, id: '', user: '', version: 0, seen: 0, readAt: 0, fields: new Map() });
 
 /** @param {Replacement} [replaced] */
@@ -53,4 +53,4 @@ function liveState(user, unconfirmedId) {
   return user ? State.LOGGED_IN : State.ANONYMOUS;
 }
 
-module.exports = { JUST_REPLACED_MS, State, isRecent, liveState, nothing };
+module.exports = { JUST_REPLACED_MS, State, isRecent, liveState, notStored };

@@ -17,8 +17,11 @@ function passportId(user) {
   return id;
 }
 
-/** The option `user` may throw for anonymous sessions, as `(session) => session.user.id` does.
- * @param {(data: any) => unknown} find @param {Data} data */
+/**
+ * Calls the option `user`, which may throw for anonymous sessions, as `(s) => s.user.id` does. If
+ * it also throws for an empty session, the error only means that nobody is logged in.
+ * @param {(data: any) => unknown} find @param {Data} data
+ */
 function callUser(find, data) {
   try {
     return find(data);
@@ -78,7 +81,12 @@ function userOrNobody(find, data) {
 function keyChangingUser(userOf = () => '', user, keys, before, after) {
   if (!before) {
     const read = new Set();
-    const spy = new Proxy(after, { get: (data, key) => read.add(key) && Reflect.get(data, key) });
+    const spy = new Proxy(after, {
+      get(data, key) {
+        read.add(key);
+        return Reflect.get(data, key);
+      },
+    });
     return userOrNobody(userOf, spy) === user ? undefined : keys.find((key) => read.has(key));
   }
   const ofPassport = (/** @type {Data} */ { passport }) => passportId(passport?.user ?? passport);

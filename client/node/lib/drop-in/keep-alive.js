@@ -15,9 +15,9 @@ const REQUEST_MS_MAX = 3600000;
  * Extends the session periodically until the response is sent.
  * @param {import('./records').Records} records @param {import('./records').Read} read
  * @param {import('node:http').ServerResponse | undefined} res
- * @param {boolean} touches whether read-only requests extend the session
+ * @param {{touches: boolean}} options whether read-only requests extend the session
  */
-function keepAlive({ sessions, followsCookie }, read, res, touches) {
+function keepAlive({ sessions, followsCookie }, read, res, { touches }) {
   const { id, handle, idle, expires, quietUntil = 0 } = read;
   if (!res?.once || res.headersSent || !handle || !idle) return;
   const idleMs = idle * 1000;
@@ -26,8 +26,10 @@ function keepAlive({ sessions, followsCookie }, read, res, touches) {
   const later = (/** @type {() => unknown} */ step, /** @type {number} */ ms) => {
     if (ms > REQUEST_MS_MAX) return;
     if (!timer) onClose(res, () => clearTimeout(timer));
-    timer = setTimeout(() => res.headersSent || res.destroyed || step(),
-      Math.max(ms, QUICK_REQUEST_MS)).unref();
+    const stepIfOpen = () => {
+      if (!res.headersSent && !res.destroyed) step();
+    };
+    timer = setTimeout(stepIfOpen, Math.max(ms, QUICK_REQUEST_MS)).unref();
   };
 
   // Extends the session now, so that a short request can skip its final `touch`. Errors are
@@ -39,9 +41,12 @@ function keepAlive({ sessions, followsCookie }, read, res, touches) {
     later(extend, idleMs / 2);
   }
 
-  const askDeadline = () => sessions.onToken('GET', keyOf(id), 'NODATA', 'NOTOUCH', 'NOREUSE')
-    .then((reply) => reply && !res.headersSent
-      && later(extend, record(reply).deadline - realNow() - MARGIN_MS), () => {});
+  function askDeadline() {
+    sessions.onToken('GET', keyOf(id), 'NODATA', 'NOTOUCH', 'NOREUSE').then((reply) => {
+      if (!reply || res?.headersSent) return;
+      later(extend, record(reply).deadline - realNow() - MARGIN_MS);
+    }, () => {});
+  }
 
   if (quietUntil > read.time) later(extend, idleMs / 2); // The session was just extended.
   else if (touches) extend();

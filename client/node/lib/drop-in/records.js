@@ -11,7 +11,7 @@ const { counted, option } = require('../link');
 
 /** @import * as api from '../../index' */
 /** @import { Fields } from '../core/fields' */
-/** @import { Word } from '../link' */
+/** @import { Arg } from '../link' */
 
 /**
  * @typedef {object} Read A snapshot of a session as the caller last read or wrote it.
@@ -63,24 +63,32 @@ const keyOf = (id) => (id.endsWith('.') ? id + tokenOf('') : tokenOf(id));
 let serial = 0;
 
 /** @param {string} id @returns {Read} */
-const nothing = (id) => (
-  { id, user: '', fields: new Map(), time: monotonicNow(), serial: ++serial });
+function emptyRead(id) {
+  serial++;
+  return { id, user: '', fields: new Map(), time: monotonicNow(), serial };
+}
 
 /**
- * Builds the options for writing `fields`, on condition that the session's handle is unchanged.
- * @param {Read} read @param {Fields} fields @param {boolean} [replaces] @returns {Word[]}
+ * Builds the options that write only what differs from a snapshot, unless its session has ended.
+ * @param {Read} read @param {Fields} fields @returns {Arg[]}
  */
-function changesTo({ handle, fields: old }, fields, replaces) {
-  const condition = option('IFHANDLE', handle);
-  if (replaces) return [...condition, 'REPLACE', ...changeOptions([...fields])];
-  const [names, kept] = [[...fields.keys()], [...old.keys()].filter((name) => fields.has(name))];
+function changesTo({ handle, fields: old }, fields) {
+  const names = [...fields.keys()];
+  const kept = [...old.keys()].filter((name) => fields.has(name));
   const keepsOrder = !handle || names.every((name, at) => name === kept[at]);
-  return [...condition, ...counted('ORDER', keepsOrder ? undefined : names),
+  return [...option('IFHANDLE', handle), ...counted('ORDER', keepsOrder ? undefined : names),
     ...changeOptions(changedNames(old, fields).map((name) => [name, fields.get(name)]))];
 }
 
+/**
+ * Builds the options that replace all data of a snapshot's session, unless it has ended.
+ * @param {Read} read @param {Fields} fields @returns {Arg[]}
+ */
+const replacementOf = ({ handle }, fields) => (
+  [...option('IFHANDLE', handle), 'REPLACE', ...changeOptions([...fields])]);
+
 /** @param {string} user */
-const labelOf = (user) => (user ? ['USER', user] : ['LOGOUT']);
+const userOption = (user) => (user ? ['USER', user] : ['LOGOUT']);
 
 class Records {
   #options;
@@ -92,8 +100,9 @@ class Records {
     this.#options = options;
     this.#serializer = serializer;
     this.sessions = new Sessions({ client, namespace, warn });
-    this.oldKeys = takeOver
-      && new OldKeys({ serializer, prefix, ...takeOver }, this.sessions, options);
+    if (takeOver) {
+      this.oldKeys = new OldKeys({ serializer, prefix, ...takeOver }, this.sessions, options);
+    }
     this.hasUser = options.user !== undefined;
     /** Whether saving a session sets its TTL from the cookie's `expires`. */
     this.followsCookie = typeof options.ttl !== 'function';
@@ -105,8 +114,9 @@ class Records {
    * @param {any} session @param {string} [id]
    */
   encode(session, id) {
-    const holdsId = this.hasUser && id && generationOf(session) === id;
-    return fieldsOf(this.#serializer.stringify(holdsId ? { ...session, [METADATA]: {} } : session));
+    const revealsId = this.hasUser && id && generationOf(session) === id;
+    const stored = revealsId ? { ...session, [METADATA]: {} } : session;
+    return fieldsOf(this.#serializer.stringify(stored));
   }
 
   /**
@@ -123,23 +133,33 @@ class Records {
    * @param {number} [storedExpires] the cookie's expiry time when the session was loaded
    */
   lifetime(session, storedExpires) {
-    const { ttl, disableTTL, disableTouch } = this.#options;
-    const { expires, originalMaxAge } = session?.cookie ?? {};
-    // The stored `cookie.expires` may be stale, because `touch` does not update it.
-    const isStale = storedExpires && !disableTouch && originalMaxAge > 0 && !generationOf(session)
-      && storedExpires === Number(new Date(expires));
-    let seconds;
-    if (typeof ttl === 'function') seconds = ttl(session);
-    else if (isStale) seconds = originalMaxAge / 1000;
-    else seconds = expires ? (Number(new Date(expires)) - Date.now()) / 1000 : ttl || 86400;
+    const seconds = this.#wantedSeconds(session, storedExpires);
     if (!(seconds > 0)) return 0;
-    return disableTTL ? SECONDS_MAX : Math.min(Math.ceil(seconds), SECONDS_MAX);
+    return this.#options.disableTTL ? SECONDS_MAX : Math.min(Math.ceil(seconds), SECONDS_MAX);
+  }
+
+  /** @param {any} session @param {number} [storedExpires] @returns {number} */
+  #wantedSeconds(session, storedExpires) {
+    const { ttl, disableTouch } = this.#options;
+    if (typeof ttl === 'function') return ttl(session);
+    const { expires, originalMaxAge } = session?.cookie ?? {};
+    if (!expires) return ttl || 86400;
+    const expiresAt = Number(new Date(expires));
+    // `touch` extends an express-session session without updating the stored `cookie.expires`. So
+    // that date is stale, unless the request has changed it.
+    const isExtendedByTouch = !disableTouch && originalMaxAge > 0 && !generationOf(session);
+    if (isExtendedByTouch && storedExpires && storedExpires === expiresAt) {
+      return originalMaxAge / 1000;
+    }
+    return (expiresAt - Date.now()) / 1000;
   }
 
   /** Returns the session's user, or an empty string if it is anonymous. @param {Fields} fields */
   async userOf(fields) {
     const find = this.#options.user;
-    const user = (find && fields.size ? callUser(find, await this.decode(fields)) : null) ?? '';
+    if (!find || !fields.size) return '';
+    const session = await this.decode(fields);
+    const user = callUser(find, session) ?? '';
     if (typeof user === 'string' || Number.isSafeInteger(user)) return String(user);
     throw new TypeError(`\`user\` must give a string, an integer or null, not this ${typeof user}`);
   }
@@ -147,18 +167,22 @@ class Records {
   /** Reads a session, first migrating it from its connect-redis key if necessary.
    * @param {string} id */
   load(id) {
-    const [finding, { oldKeys }] = [this.find(id), this];
+    const { oldKeys } = this;
+    const finding = this.find(id);
     if (!oldKeys) return finding;
-    return finding.then((read) => (read.handle ? read : this.#takeOver(oldKeys, id)));
+    return finding.then((read) => {
+      if (read.handle) return read;
+      return this.#takeOver(oldKeys, id);
+    });
   }
 
   /** @param {OldKeys} oldKeys @param {string} id */
   async #takeOver(oldKeys, id) {
     const hadKey = await oldKeys.move(id, async (data) => {
       const fields = this.encode(data, id);
-      const label = labelOf(await this.userOf(fields));
-      return [...label, 'AUTHAT', oldKeys.since, ...changesTo(nothing(id), fields)];
-    }, (words) => this.#move(oldKeys, id, words));
+      const user = await this.userOf(fields);
+      return [...userOption(user), 'AUTHAT', oldKeys.since, ...changesTo(emptyRead(id), fields)];
+    }, (args) => this.#move(oldKeys, id, args));
     // Reread the session even if it had no connect-redis key: another worker may have migrated it.
     const moved = await this.find(id);
     if (hadKey && !moved.handle) await oldKeys.delete(id);
@@ -167,21 +191,25 @@ class Records {
 
   /**
    * Migrates a session from its connect-redis key, keeping the remaining TTL.
-   * @param {OldKeys} oldKeys @param {string} id @param {Word[]} words
+   * @param {OldKeys} oldKeys @param {string} id @param {Arg[]} args
    */
-  async #move(oldKeys, id, words) {
+  async #move(oldKeys, id, args) {
     // If a tombstone blocks NX while the old key still exists, retry without NX. That tombstone
     // belongs to another namespace, because a logout in this one deletes the old key first.
     for (const condition of [['NX'], []]) {
-      const idle = Math.min(await oldKeys.secondsLeft(id), SECONDS_MAX);
-      if (!idle || await this.save(id, idle, [...condition, ...words])) return;
-      if ((await this.find(id)).handle) return;
+      const secondsLeft = await oldKeys.secondsLeft(id);
+      if (!secondsLeft) return;
+      const idle = Math.min(secondsLeft, SECONDS_MAX);
+      const handle = await this.save(id, idle, [...condition, ...args]);
+      if (handle) return;
+      const found = await this.find(id);
+      if (found.handle) return; // Another worker has migrated it.
     }
   }
 
   /**
    * Sends SESSION.SAVE.
-   * @param {string} id @param {number} idle @param {Word[]} options
+   * @param {string} id @param {number} idle @param {Arg[]} options
    * @param {{login?: import('../core/auth-age').Login, seen?: number}} [request]
    * @returns {Promise<string | undefined>} the session handle, or undefined if a precondition
    *   failed
@@ -213,17 +241,22 @@ class Records {
     return { ...current, updated };
   }
 
-  /** Without the option `user`, the store could not omit SEEN from a logout, so it sends none.
-   * @param {string} id */
+  /**
+   * Reads a session. The version is needed for the option SEEN, which a logout must omit. Without
+   * the option `user` the store cannot recognize a logout, so it asks for no version.
+   * @param {string} id
+   */
   find(id) {
-    if (!this.hasUser) return this.#find(id, false);
-    return this.sessions.overlapOptions.use((isKnown) => this.#find(id, isKnown));
+    if (!this.hasUser) return this.#find(id, []);
+    return this.sessions.features.overlaps.optional(['WITHVERSION'], (options) => (
+      this.#find(id, options)));
   }
 
-  /** @param {string} id @param {boolean} withVersion @returns {Promise<Read>} */
-  async #find(id, withVersion) {
-    const read = nothing(id);
-    const reply = await this.sessions.onId('LOAD', keyOf(id), withVersion ? ['WITHVERSION'] : []);
+  /** @param {string} id @param {Arg[]} options of SESSION.LOAD @returns {Promise<Read>} */
+  async #find(id, options) {
+    const withVersion = options.includes('WITHVERSION');
+    const read = emptyRead(id);
+    const reply = await this.sessions.onId('LOAD', keyOf(id), options);
     if (reply === null) return read;
     const [, idle, quietMs, handle, user, version] = reply;
     if (withVersion) read.seen = Number(version);
@@ -237,4 +270,6 @@ class Records {
   }
 }
 
-module.exports = { METADATA, Records, changesTo, generationOf, keyOf, labelOf, nothing };
+module.exports = {
+  METADATA, Records, changesTo, emptyRead, generationOf, keyOf, replacementOf, userOption,
+};

@@ -4,22 +4,25 @@
 const { EventEmitter } = require('node:events');
 const { answer } = require('../answer');
 const { monotonicNow } = require('../clock');
+const { addOlderNames } = require('../compat/older-names');
+const { metadataMustKeepId } = require('../compat/older-workers');
 const { withChanges } = require('../core/fields');
 const { beginLogin, runningScope } = require('../core/scope');
-const { showChanges, updateAll } = require('../core/update');
+const { showChanges, updateAll } = require('../core/update-all');
 const { refuseDeviceOptions } = require('../device');
 const { RESERVED_KEYS, defaultMeta, withExpiry } = require('../express/data');
 const { counted, record, text } = require('../link');
-const { addOlderNames } = require('../older-names');
 const { warnIfOld } = require('../versions');
 const { keepAlive } = require('./keep-alive');
-const { Origins, reqOf } = require('./origins');
-const { METADATA, Records, generationOf, keyOf, nothing } = require('./records');
+const { METADATA, Records, emptyRead, generationOf, keyOf } = require('./records');
+const { saveSession } = require('./save');
+const { Tracker, reqOf } = require('./tracker');
 
 /** @import * as api from '../../index' */
 /** @import { Callback } from '../answer' */
 /** @import { Read } from './records' */
-/** @import { Request, Write } from './request' */
+/** @import { RequestState } from './request-state' */
+/** @import { Write } from './save' */
 
 /** The base class. A Fastify site may not have express-session installed. @type {any} */
 let Store = EventEmitter;
@@ -28,6 +31,9 @@ try {
 } catch (error) {
   if (/** @type {any} */ (error).code !== 'MODULE_NOT_FOUND') throw error;
 }
+
+const endedOrReplaced = () => (
+  Object.assign(new Error('the session has ended or was replaced'), { code: 'ENOENT' }));
 
 const OPTIONS = ['client', 'namespace', 'user', 'meta', 'warn', 'takeOver', 'ttl', 'disableTTL',
   'disableTouch', 'serializer', 'bindToDevice', 'recordAddresses'];
@@ -51,10 +57,19 @@ function warnOfIgnored({ warn = console.warn, ...options }) {
   }
 }
 
+/**
+ * Adds what the framework expects of a loaded session, but what is not stored.
+ * @param {any} session @param {Read} read
+ */
+function complete(session, read) {
+  if (session?.[METADATA] && !generationOf(session)) session[METADATA] = { generation: read.id };
+  if (read.isManaged && !('expires' in Object(session.cookie))) withExpiry(session);
+}
+
 class DropInStore extends Store {
   #options;
   #records;
-  #origins;
+  #tracker;
   /** The latest pending write for each session id. @type {Map<string, Promise<unknown>>} */
   #writing = new Map();
   /** @type {((req: any) => void) | undefined} */
@@ -76,7 +91,7 @@ class DropInStore extends Store {
     warnIfOld('@fastify/session', options.warn);
     this.#options = options;
     this.#records = new Records(options);
-    this.#origins = new Origins(this.#records);
+    this.#tracker = new Tracker(this.#records);
   }
 
   /** @param {string} sid @param {Callback} [callback] */
@@ -85,57 +100,68 @@ class DropInStore extends Store {
     const getting = async () => {
       if (this.#writing.has(id)) await this.#writing.get(id);
       const read = await this.#records.load(id);
-      const session = read.handle ? await this.#records.decode(read.fields) : null;
-      if (session?.[METADATA] && !generationOf(session)) session[METADATA] = { generation: id };
-      if (read.isManaged && !('expires' in Object(session.cookie))) withExpiry(session);
+      if (!read.handle) return null;
+      const session = await this.#records.decode(read.fields);
+      complete(session, read);
       if (session?.cookie?.expires) read.expires = Number(new Date(session.cookie.expires));
-      this.#origins.tieWithParts(session, read);
+      this.#tracker.setSourceWithParts(session, read);
       return session;
     };
     return answer(getting(), callback && ((error, session) => {
-      const read = generationOf(session) && this.#origins.sourceOf(session).read;
+      const read = generationOf(session) && this.#tracker.sourceOf(session).read;
       if (!read) return callback(error, session);
-      this.#keepAlive(read, runningScope()?.res, false);
-      this.#origins.run(session, read, () => callback(error, session));
+      this.#keepAlive(read, runningScope()?.res, { touches: false });
+      this.#tracker.run(session, read, () => callback(error, session));
     }));
   }
 
   /** @param {string} sid @param {any} session @param {Callback} [callback] */
   set(sid, session, callback) {
-    const [id, generation] = [String(sid), generationOf(session)];
+    const id = String(sid);
+    const generation = generationOf(session);
     return answer(this.#save(id, session, async (request, read, write) => {
-      const restarts = generation !== undefined && !await this.#hasGeneration(read, generation);
-      return request.write(id, read, { ...write, restarts });
+      if (generation !== undefined) {
+        const isSameGeneration = await this.#hasGeneration(read, generation);
+        write.restarts = !isSameGeneration;
+      }
+      return saveSession(request, id, read, write);
     }), callback);
   }
 
-  /** @param {string} sid @param {string} expected @param {any} session
-   * @param {Callback} [callback] */
+  /**
+   * The save of @fastify/session, which must fail if the stored generation is not `expected`.
+   * @param {string} sid @param {string} expected @param {any} session @param {Callback} [callback]
+   */
   compareAndSet(sid, expected, session, callback) {
     const id = String(sid);
-    const isExpected = (/** @type {Read=} */ read) => this.#hasGeneration(read, expected);
     return answer(this.#save(id, session, async (request, known, write) => {
       // A new @fastify/session generation starts a new session, with a new handle.
-      const restarts = (generationOf(session) ?? id) !== expected;
-      const read = await isExpected(known) ? known : await this.#records.load(id);
-      if (await isExpected(read)) {
-        const saved = await request.write(id, read, { ...write, restarts });
-        if (saved || (!restarts && await isExpected(await this.#records.load(id)))) return saved;
-      }
-      throw Object.assign(new Error('the session has ended or was replaced'), { code: 'ENOENT' });
+      write.restarts = (generationOf(session) ?? id) !== expected;
+      let read = known;
+      const isKnown = await this.#hasGeneration(known, expected);
+      if (!isKnown) read = await this.#requireGeneration(id, expected);
+      const saved = await saveSession(request, id, read, write);
+      if (saved) return saved;
+      if (write.restarts) throw endedOrReplaced();
+      // The save was dropped. That is no error if the generation lives on, as after a logout that
+      // has only removed the user.
+      await this.#requireGeneration(id, expected);
+      return undefined;
     }), callback);
   }
 
   /** @param {string} sid @param {any} session @param {Callback} [callback] */
   touch(sid, session, callback) {
-    const [id, request] = [String(sid), this.#origins.requestOf(session)];
+    const id = String(sid);
+    const request = this.#tracker.requestOf(session);
     const touching = async () => {
       if (this.#options.disableTouch || this.#options.disableTTL) return null;
-      const source = this.#origins.sourceOf(session).read;
+      const source = this.#tracker.sourceOf(session).read;
       const idle = this.#records.lifetime(session, source?.expires);
       if (!idle) return this.#destroy(id, request);
       if (this.#writing.has(id)) await this.#writing.get(id);
-      const read = request.baseOf(id, source) ?? await this.#records.load(id);
+      let read = request.baseOf(id, source);
+      if (!read) read = await this.#records.load(id);
       const isQuiet = idle === read.idle && monotonicNow() < Number(read.quietUntil);
       if (!read.handle || isQuiet) return null;
       read.idle = undefined;
@@ -147,7 +173,7 @@ class DropInStore extends Store {
 
   /** @param {string} sid @param {Callback} [callback] */
   destroy(sid, callback) {
-    return answer(this.#destroy(String(sid), this.#origins.requestOf()), callback);
+    return answer(this.#destroy(String(sid), this.#tracker.requestOf()), callback);
   }
 
   /** @param {Callback} [callback] */
@@ -159,7 +185,7 @@ class DropInStore extends Store {
 
   /** @param {Callback} [callback] */
   clear(callback) {
-    const request = this.#origins.requestOf();
+    const request = this.#tracker.requestOf();
     const clearing = async () => {
       await Promise.all(this.#writing.values());
       const { sessions } = this.#records;
@@ -179,15 +205,16 @@ class DropInStore extends Store {
 
   get generate() {
     return (/** @type {any} */ req) => {
-      const [request, unknownId] = [this.#origins.enter(req), req.sessionID];
+      const request = this.#tracker.enter(req);
+      const unknownId = req.sessionID;
       this.#generate?.(req);
-      if (req.sessionID === unknownId) request.remember(nothing(unknownId));
+      if (req.sessionID === unknownId) request.remember(emptyRead(unknownId));
     };
   }
 
   /** @param {any} req @param {Callback} callback */
   regenerate(req, callback) {
-    answer(this.#destroy(String(req.sessionID), this.#origins.enter(req)), (error) => {
+    answer(this.#destroy(String(req.sessionID), this.#tracker.enter(req)), (error) => {
       this.generate(req);
       callback(error);
     });
@@ -195,23 +222,28 @@ class DropInStore extends Store {
 
   /** @param {any} req @param {any} data */
   createSession(req, data) {
-    const { read } = this.#origins.sourceOf(data);
+    const { read } = this.#tracker.sourceOf(data);
     const session = super.createSession(req, data);
+    if (!read) return session;
     // `store.load` passes a fake request without headers.
-    const own = read && req.headers && this.#origins.load(req, read);
-    if (read) this.#origins.tie(session, own || read);
-    if (own) this.#keepAlive(own, req.res ?? runningScope()?.res, !this.#options.disableTouch);
+    if (!req.headers) {
+      this.#tracker.setSource(session, read);
+      return session;
+    }
+    const own = this.#tracker.load(req, read);
+    this.#tracker.setSource(session, own);
+    this.#keepAlive(own, req.res ?? runningScope()?.res, { touches: !this.#options.disableTouch });
     return session;
   }
 
-  /** @param {Read} read @param {any} res @param {boolean} touches */
-  #keepAlive(read, res, touches) {
-    if (!this.#options.disableTTL) keepAlive(this.#records, read, res, touches);
+  /** @param {Read} read @param {any} res @param {{touches: boolean}} options */
+  #keepAlive(read, res, options) {
+    if (!this.#options.disableTTL) keepAlive(this.#records, read, res, options);
   }
 
   /** @type {api.DropInStore['beginLogin']} */
   beginLogin(req) {
-    beginLogin(this.#origins.revoker(req).scope);
+    beginLogin(this.#tracker.revoker(req).scope);
   }
 
   /** @type {api.DropInStore['devices']} */
@@ -242,80 +274,107 @@ class DropInStore extends Store {
 
   /** @type {api.DropInStore['updateAllDevices']} */
   async updateAllDevices(who, set, remove) {
-    const [{ user, request }, codec] = [await this.#identify(who), this.#records];
+    const { user, request } = await this.#identify(who);
+    const codec = this.#records;
     const format = { userOf: this.#options.user, reserved: [...RESERVED_KEYS, METADATA], codec };
     const { count, changes } = await updateAll(codec.sessions, format, user, set, remove);
     const req = typeof who === 'object' ? who : request.req;
-    const fields = req?.session && codec.encode(req.session);
-    const isShown = fields && await codec.userOf(fields) === user;
-    if (isShown) {
-      showChanges(req.session, changes, await codec.decode(withChanges(fields, changes)));
-    }
+    const isShown = await this.#showUpdate(req?.session, user, changes);
     for (const read of [...request.reads.values()].filter((each) => each.user === user)) {
       if (isShown) read.fields = withChanges(read.fields, changes);
       // If the request still has the old value of an object, changing a part would undo the update.
       const names = [...changes.keys()]
         .filter((name) => isShown || !/^[[{]/.test(read.fields.get(name) ?? ''));
-      await request.release(read, names);
+      await request.allowWriting(read, names);
     }
     return count;
   }
 
+  /**
+   * Applies the changes of `updateAllDevices` to the caller's session, and resolves to whether it
+   * did: the session must be that user's.
+   * @param {any} session @param {string} user @param {import('../core/fields').Changes} changes
+   */
+  async #showUpdate(session, user, changes) {
+    if (!session) return false;
+    const fields = this.#records.encode(session);
+    const ownUser = await this.#records.userOf(fields);
+    if (ownUser !== user) return false;
+    const updated = await this.#records.decode(withChanges(fields, changes));
+    showChanges(session, changes, updated);
+    return true;
+  }
+
   /** @type {api.DropInStore['endedDevices']} */
   async endedDevices(who) {
-    return this.#records.sessions.ended((await this.#identify(who)).user);
+    const { user } = await this.#identify(who);
+    return this.#records.sessions.ended(user);
   }
 
   /** @param {any} who a logged-in request, or a user id */
   async #identify(who) {
     if (!this.#records.hasUser) throw new TypeError('the calls for devices need the option `user`');
-    if (!who?.headers) return { user: text(who), request: this.#origins.revoker() };
-    const [{ session }, request] = [who, this.#origins.revoker(who)];
+    if (!who?.headers) return { user: text(who), request: this.#tracker.revoker() };
+    const { session } = who;
+    const request = this.#tracker.revoker(who);
     if (!session && !request.lastUser && !who.sessionStore) {
       throw new TypeError('the request has no session of this store: pass the id of the user');
     }
     const id = session?.sessionStoreId ?? who.sessionID;
     await this.#writing.get(id);
-    const fields = session && this.#records.encode(session);
-    const user = fields ? await this.#records.userOf(fields) : request.lastUser;
+    let user = request.lastUser;
+    if (session) user = await this.#records.userOf(this.#records.encode(session));
     return { user, key: id && keyOf(id), request };
   }
 
   /** @param {Read | undefined} read @param {string} generation */
   async #hasGeneration(read, generation) {
     if (!read?.handle) return false;
-    return (generationOf(await this.#records.decode(read.fields)) ?? read.id) === generation;
+    const stored = await this.#records.decode(read.fields);
+    return (generationOf(stored) ?? read.id) === generation;
+  }
+
+  /** Reads a session, and fails unless it has the generation. @param {string} id
+   * @param {string} generation */
+  async #requireGeneration(id, generation) {
+    const read = await this.#records.load(id);
+    const isExpected = await this.#hasGeneration(read, generation);
+    if (!isExpected) throw endedOrReplaced();
+    return read;
   }
 
   /**
    * Saves a snapshot of the session's current data.
    * @param {string} id @param {any} session
-   * @param {(request: Request, read: Read | undefined, write: Write) => Promise<Read | undefined>}
-   *   send
+   * @param {(request: RequestState, read: Read | undefined, write: Write) =>
+   *   Promise<Read | undefined>} send
    */
   async #save(id, session, send) {
-    const request = this.#origins.requestOf(session);
-    const { read: source, isCopy } = this.#origins.sourceOf(session);
+    const request = this.#tracker.requestOf(session);
+    const { read: source, isCopy } = this.#tracker.sourceOf(session);
     const idle = this.#records.lifetime(session, source?.expires ?? request.expires);
     if (!idle) return this.#destroy(id, request);
     const req = reqOf(session);
-    const meta = () => counted('META', /** @type {string[][]} */ (
-      Object.entries(req ? (this.#options.meta ?? defaultMeta)(req) : {}).filter(([, v]) => v)));
-    // Workers running version 0.4.0 need the session id in @fastify/session's metadata to merge
-    // changes, so keep the id if the stored metadata already contain it.
-    const keepsId = request.reads.get(id)?.fields.get(METADATA)?.includes(JSON.stringify(id));
+    const keepsId = metadataMustKeepId(request.reads.get(id)?.fields.get(METADATA), id);
     const fields = this.#records.encode(session, keepsId ? undefined : id);
-    const write = { fields, idle, meta, isOwn: Boolean(req), isCopy };
-    const isCarried = source && source.id !== id && !request.hasForgotten(source);
-    if (isCarried && !request.reads.has(source.id)) request.remember(source);
+    const meta = () => this.#metaOption(req);
+    const write = { fields, idle, meta, isOwn: Boolean(req), isCopy, restarts: false };
+    if (source && source.id !== id) request.rememberSource(source);
     return this.#inTurn(id, async () => {
       const saved = await send(request, request.baseOf(id, source), write);
-      if (saved && req) this.#origins.tie(session, request.remember(saved));
+      if (saved && req) this.#tracker.setSource(session, request.remember(saved));
       return null;
     });
   }
 
-  /** @param {string} id @param {Request} request */
+  /** Builds the option that describes a login's device. @param {any} req */
+  #metaOption(req) {
+    const meta = req ? (this.#options.meta ?? defaultMeta)(req) : {};
+    const pairs = Object.entries(meta).filter(([, value]) => value);
+    return counted('META', /** @type {string[][]} */ (pairs));
+  }
+
+  /** @param {string} id @param {RequestState} request */
   #destroy(id, request) {
     return this.#inTurn(id, () => request.destroy([id], () => this.#records.destroy(id)));
   }
@@ -325,7 +384,10 @@ class DropInStore extends Store {
    * @param {string} id @param {() => Promise<null>} write
    */
   #inTurn(id, write) {
-    const result = this.#writing.get(id)?.then(write) ?? write();
+    const earlier = this.#writing.get(id);
+    let result;
+    if (earlier) result = earlier.then(write);
+    else result = write();
     const done = result.catch(() => {}).then(() => {
       if (this.#writing.get(id) === done) this.#writing.delete(id);
     });

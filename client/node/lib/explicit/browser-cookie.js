@@ -51,7 +51,10 @@ class BrowserCookie {
     const { cookie: value, data, refusedId } = this.#core;
     this.#value = value;
     this.#refusedId = refusedId;
-    if (this.#settings.isBearer) return void (this.bearerValue = value);
+    if (this.#settings.isBearer) {
+      this.bearerValue = value;
+      return;
+    }
     this.unsent = { value, maxAge: value ? cookieAgeOf(data[LIFETIME]) : 0 };
     this.#settings.onCookie?.(this.unsent);
   }

@@ -15,6 +15,37 @@ const { PendingUser, Regeneration } = require('./pending-user');
 /** @import { Session } from '../core/session' */
 /** @import { Settings } from './session' */
 
+const SaveKind = Object.freeze({
+  /** The user stays the same. The changed keys are stored, in a new session if there is none. */
+  MERGE: 'merge',
+  /** The application has assigned a user, or has put one into the data. */
+  LOGIN: 'login',
+  /** It has removed the user. The session goes on anonymously. */
+  END_LOGIN: 'end login',
+});
+
+/** What `regenerate` does. */
+const RegenerateKind = Object.freeze({
+  /** The request has failed the device check, so only its guest session is affected. */
+  GUEST: 'guest',
+  /** Passport is logging in, and that login will replace the id. */
+  PASSPORT_LOGIN: 'passport login',
+  /** The kept keys still name the user, so the id is renewed. */
+  KEEP_USER: 'keep user',
+  /** Nobody is logged in, so the id is renewed. */
+  ANONYMOUS: 'anonymous',
+  /** The session ends. */
+  LOG_OUT: 'log out',
+});
+
+/**
+ * @typedef {object} Regenerating
+ * @property {string[]} keys the session keys to keep
+ * @property {Data} kept their values
+ * @property {string | null | undefined} keptUser the user whom they name
+ * @property {boolean} canSetCookie
+ */
+
 class Draft {
   #core;
   #view;
@@ -42,7 +73,9 @@ class Draft {
   /** The user after the next write, or null. */
   get user() {
     const core = this.#core;
-    return (this.pending.userIn(this.#view.data) ?? (!core.hasEnded && core.user)) || null;
+    const pendingUser = this.pending.userIn(this.#view.data);
+    if (pendingUser !== undefined) return pendingUser || null;
+    return core.hasEnded ? null : core.user || null;
   }
 
   get changesUser() {
@@ -65,7 +98,7 @@ class Draft {
     return this.#core.data[LIFETIME];
   }
 
-  /** Replaces the contents of `data`, to which the application may hold a reference.
+  /** Replaces the contents of `data`, to which the application may have a reference.
    * @param {Data} data */
   show(data) {
     const shown = this.#view.data;
@@ -100,29 +133,44 @@ class Draft {
 
   /** Prepares it for a login or logout. @param {string} user @param {Meta} [meta] */
   #stageFor(user, meta) {
-    const [{ data }, { userOf }] = [this.#view, this.#settings];
+    const { data } = this.#view;
+    const { userOf } = this.#settings;
     for (const key of userOf ? keysOfOtherUser(data, userOf, user) : []) delete data[key];
     this.pending.reset();
     return this.stage(meta);
   }
 
-  /** @param {boolean} canSetCookie */
+  /** Stores the changes, and any pending login or logout. @param {boolean} canSetCookie */
   async save(canSetCookie) {
-    const core = this.#core;
-    if (this.pending.isLeaving && !this.user) await this.end({ ...this.#view.data });
+    if (this.pending.isLeaving && !this.user) await this.logOut({ ...this.#view.data });
     if (!this.isModified) return;
-    const { user } = this;
-    const id = core.id ? undefined : this.nextId;
-    if (!this.changesUser) {
-      if (!core.id && !canSetCookie && !core.isRefused) throw noCookie('a new session');
-      await this.stage().commit(id);
-    } else if (!user) {
-      await this.logOut();
-    } else {
-      if (!canSetCookie) throw noCookie('a login');
-      await this.#logInPending(user, id);
+    const shownId = this.#core.id ? undefined : this.nextId;
+    switch (this.#classifySave()) {
+      case SaveKind.MERGE:
+        await this.#merge(shownId, canSetCookie);
+        break;
+      case SaveKind.LOGIN:
+        if (!canSetCookie) throw noCookie('a login');
+        await this.#logInPending(String(this.user), shownId);
+        break;
+      case SaveKind.END_LOGIN:
+        await this.removeUser();
+        break;
     }
     this.nextId = undefined;
+  }
+
+  #classifySave() {
+    const pendingUser = this.pending.userIn(this.#view.data);
+    if (pendingUser === undefined) return SaveKind.MERGE;
+    return pendingUser ? SaveKind.LOGIN : SaveKind.END_LOGIN;
+  }
+
+  /** @param {string | undefined} shownId the id for a new session @param {boolean} canSetCookie */
+  #merge(shownId, canSetCookie) {
+    const { id, isRefused } = this.#core;
+    if (!id && !canSetCookie && !isRefused) throw noCookie('a new session');
+    return this.stage().commit(shownId);
   }
 
   /**
@@ -146,8 +194,11 @@ class Draft {
   async logIn(user, { maxAge, meta, id }) {
     const core = this.#core;
     // Restore the policy's idle timeout, or this login would inherit the previous login's timeout.
-    const idle = !maxAge && core.user === user && this.#lifetime?.maxAge
-      ? record(await core.sessions.inNamespace('POLICY')).idle : undefined;
+    let idle;
+    if (!maxAge && core.user === user && this.#lifetime?.maxAge) {
+      const policy = await core.sessions.inNamespace('POLICY');
+      idle = record(policy).idle;
+    }
     this.#stageFor(user, meta).data[LIFETIME] = startingNow(checkMaxAge(maxAge));
     await core.login(user, id, option('IDLE', idle));
   }
@@ -155,28 +206,31 @@ class Draft {
   /** @param {string} user @param {string} [shownId] the id that `sessionId` has returned */
   async #logInPending(user, shownId) {
     const { endedUser, isAnnounced } = this.pending;
-    // Reassigning the user after `regenerate` may be a mere renewal. It must not undo a concurrent
-    // logout, and has no twins.
+    // Suppose that this request reads Ana's session, another request logs her out, and this one
+    // calls `regenerate` and assigns her again. Unless it has announced a login, it may only have
+    // copied the user, and storing that would undo the logout.
     if (user === endedUser && !isAnnounced) {
       this.#core.sessions.warn(droppedLogin());
       throw noSession();
     }
+    // A copy has checked no password, so it gets a random id, which no other request can join.
     const mayBeCopy = user === this.#core.user && !isAnnounced;
-    const placedId = shownId && slotOf(shownId) === slotOf(user) ? shownId : undefined;
-    const id = mayBeCopy ? newId(user) : placedId;
+    let id;
+    if (mayBeCopy) id = newId(user);
+    else if (shownId && slotOf(shownId) === slotOf(user)) id = shownId;
     await this.logIn(user, { maxAge: this.#settings.maxAge, id });
   }
 
-  /** Logs out, and keeps the data. */
-  async logOut() {
+  /** Ends the login, and keeps the id and the data. */
+  async removeUser() {
     const core = this.#stageFor('');
-    if (core.user || core.isRefused) await core.logout();
+    if (core.user || core.isRefused) await core.removeUser();
   }
 
   /** Ends the session, and goes on with unsaved data. Resolves to whether the session existed.
    * @param {Data} kept */
-  async end(kept) {
-    const wasLive = await this.#core.destroy();
+  async logOut(kept) {
+    const wasLive = await this.#core.logOut();
     if (!wasLive) this.cookie.leaveAlone();
     this.#restart(kept);
     return wasLive;
@@ -184,28 +238,57 @@ class Draft {
 
   /** @param {string[]} keys the session keys to keep @param {boolean} canSetCookie */
   async regenerate(keys, canSetCookie) {
-    const { id, isRefused, user } = this.#core;
     const kept = Object.fromEntries(
       Object.entries(this.#view.data).filter(([key]) => keys.includes(key)));
     const keptUser = keys.includes('user') ? this.user : this.#settings.userOf?.(kept);
-    if (!canSetCookie && (keptUser || Object.keys(kept).length)) throw noCookie('a new session');
-    if (isRefused && (canSetCookie || keys.length)) {
-      // A login may follow, and must not end the session that is bound to another device.
-      this.#restart(kept, keys.length ? Regeneration.NONE : Regeneration.LEAVING);
-      if (canSetCookie && keys.length && id) await this.stage().renew();
-    } else if (canSetCookie && this.isInPassportLogin) {
-      this.#restart(kept, Regeneration.LOGGING_IN);
-    } else if (user && user === keptUser) {
-      this.show(kept);
-      await this.stage().renew();
-      this.pending.regeneration = Regeneration.KEPT_USER;
-      return;
-    } else if (canSetCookie && id && !user) {
-      await this.#renewAnonymous(kept);
-    } else {
-      await this.#leave(kept, canSetCookie);
+    const keepsSomething = keptUser || Object.keys(kept).length > 0;
+    if (keepsSomething && !canSetCookie) throw noCookie('a new session');
+    const call = { keys, kept, keptUser, canSetCookie };
+    const kind = this.#classifyRegenerate(call);
+    await this.#regenerateAs(kind, call);
+    // The kept user is logged in again by the next write, unless the login has lived on.
+    if (keptUser && kind !== RegenerateKind.KEEP_USER) this.pending.assigned = keptUser;
+  }
+
+  /** @param {Regenerating} call */
+  #classifyRegenerate({ keys, keptUser, canSetCookie }) {
+    const { id, isRefused, user } = this.#core;
+    if (isRefused && (canSetCookie || keys.length)) return RegenerateKind.GUEST;
+    if (!canSetCookie) return RegenerateKind.LOG_OUT;
+    if (this.isInPassportLogin) return RegenerateKind.PASSPORT_LOGIN;
+    if (user) return user === keptUser ? RegenerateKind.KEEP_USER : RegenerateKind.LOG_OUT;
+    return id ? RegenerateKind.ANONYMOUS : RegenerateKind.LOG_OUT;
+  }
+
+  /** @param {typeof RegenerateKind[keyof RegenerateKind]} kind @param {Regenerating} call */
+  #regenerateAs(kind, call) {
+    switch (kind) {
+      case RegenerateKind.GUEST: return this.#regenerateGuest(call);
+      case RegenerateKind.PASSPORT_LOGIN: return this.#restart(call.kept, Regeneration.LOGGING_IN);
+      case RegenerateKind.KEEP_USER: return this.#renewWithUser(call.kept);
+      case RegenerateKind.ANONYMOUS: return this.#renewAnonymous(call.kept);
+      case RegenerateKind.LOG_OUT: return this.#leave(call);
     }
-    if (keptUser) this.pending.assigned = keptUser;
+  }
+
+  /**
+   * A login may follow, and must not end the session that is bound to another device.
+   * @param {Regenerating} call
+   */
+  async #regenerateGuest({ keys, kept, canSetCookie }) {
+    if (!keys.length) {
+      this.#restart(kept, Regeneration.LEAVING);
+      return;
+    }
+    this.#restart(kept);
+    if (canSetCookie && this.#core.id) await this.stage().renew();
+  }
+
+  /** @param {Data} kept */
+  async #renewWithUser(kept) {
+    this.show(kept);
+    await this.stage().renew();
+    this.pending.regeneration = Regeneration.KEPT_USER;
   }
 
   /**
@@ -222,15 +305,19 @@ class Draft {
     this.#restart(kept);
   }
 
-  /** Ends the login for `regenerate`. @param {Data} kept @param {boolean} mayLogIn */
-  async #leave(kept, mayLogIn) {
+  /** Ends the login for `regenerate`. @param {Regenerating} call */
+  async #leave({ kept, canSetCookie }) {
     const { device, user } = this.#core;
-    const isLive = mayLogIn && await this.#core.noteMissed();
-    if (isLive && device) {
-      this.#restart(kept, Regeneration.LEAVING); // A login that follows must keep the binding.
-      return;
+    // A login can follow only if a cookie can be set. It may copy the data.
+    if (canSetCookie) {
+      const stillLoggedIn = await this.#core.fetchConcurrentChanges();
+      if (stillLoggedIn && device) {
+        // That login must keep the device binding, so the logout waits for the next write.
+        this.#restart(kept, Regeneration.LEAVING);
+        return;
+      }
     }
-    const wasLive = await this.end(kept);
+    const wasLive = await this.logOut(kept);
     if (!wasLive) this.pending.endedUser ||= user;
   }
 }

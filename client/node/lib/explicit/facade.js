@@ -10,7 +10,8 @@ const SESSION = Symbol('session');
 
 /** @param {(session: Session, ...args: any[]) => Promise<unknown>} call */
 const withCallback = (call) => (/** @type {Session} */ session, /** @type {any[]} */ ...args) => {
-  const callback = typeof args.at(-1) === 'function' ? args.pop() : undefined;
+  let callback;
+  if (typeof args.at(-1) === 'function') callback = args.pop();
   return answer(call(session, ...args), callback);
 };
 

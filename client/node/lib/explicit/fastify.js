@@ -17,7 +17,7 @@ const { Session } = require('./session');
  * @param {FastifyReply} reply @param {Promise<unknown>} saving @returns {() => void} releases the
  *     reply
  */
-function hold(reply, saving) {
+function appearSent(reply, saving) {
   const { statusCode } = reply;
   /** @type {FastifyReply['then']} */
   const then = (resolve, reject) => {
@@ -48,8 +48,9 @@ function discard(reply, payload) {
  */
 function announceLogins(request) {
   const { logIn } = request;
-  request.login = request.logIn = (/** @type {unknown[]} */ ...args) => (
+  request.logIn = (/** @type {unknown[]} */ ...args) => (
     Session.runPassportLogin(sessionOf(request.session), () => logIn.apply(request, args)));
+  request.login = request.logIn;
 }
 
 /** @param {FastifyInstance} app @param {Options} options */
@@ -75,8 +76,10 @@ async function cloakroom(app, options) {
     };
     const answering = binding?.answer(http);
     if (answering) {
-      return void answering.then(({ status, headers, body }) => (
-        void reply.code(status).headers(headers).send(body))).catch(done);
+      answering.then(({ status, headers, body }) => {
+        reply.code(status).headers(headers).send(body);
+      }).catch(done);
+      return;
     }
     open(request, http).then((exchange) => {
       exchanges.set(request, exchange);
@@ -100,16 +103,20 @@ async function cloakroom(app, options) {
     // The request has no session state if an earlier hook replied or the session failed to open.
     const exchange = exchanges.get(request);
     const saving = exchange?.finish(() => reply.getHeaders());
-    const release = saving && hold(reply, saving);
-    const proceed = (/** @type {Error | null} */ error) => {
-      release?.();
-      if (error) discard(reply, payload);
-      return error ? done(error) : done(null, payload);
+    if (!saving) return done(null, payload);
+    const release = appearSent(reply, saving);
+    const proceed = () => {
+      release();
+      done(null, payload);
     };
-    if (!saving) return proceed(null);
+    const fail = (/** @type {Error} */ error) => {
+      release();
+      discard(reply, payload);
+      done(error);
+    };
     // Handle stream errors until Fastify adds its listener, or they would crash the process.
     if (payload instanceof Stream) payload.on('error', () => {});
-    saving.then(() => proceed(null), proceed).catch((error) => reply.send(error));
+    saving.then(proceed, fail).catch((error) => reply.send(error));
   });
 }
 

@@ -5,6 +5,7 @@ const { hasCode } = require('../link');
 const { exchangesFor } = require('./exchange');
 
 /** @import * as api from '../../fetch' */
+/** @import { Exchange } from './exchange' */
 
 /**
  * Adds headers to a copy of the response, because the original may be immutable or shared.
@@ -32,6 +33,49 @@ function responseFor(thrown) {
   const headers = new Headers();
   if (location !== undefined) headers.set('location', location.replace(/[^ -~]+/gu, encodeURI));
   return new Response(null, { status: Number(status), headers });
+}
+
+/**
+ * Commits the session, and adds its headers to the response.
+ * @param {Exchange} exchange @param {Response | undefined} response
+ */
+async function respond(exchange, response) {
+  try {
+    await exchange.finish(() => Object.fromEntries(response?.headers ?? []));
+  } catch (error) {
+    response?.body?.cancel().catch(() => {});
+    throw error;
+  }
+  if (response?.headers) return withHeaders(exchange.savingLate(response), exchange.added());
+  if (exchange.setsCookie) throw new TypeError('the handler must return a Response for the cookie');
+  return /** @type {Response} */ (response); // Bun's handlers return nothing after an upgrade.
+}
+
+/** @param {Exchange} exchange @param {string | null} firstId the id before the handler ran */
+const hasNewId = ({ session }, firstId) => Boolean(session.id) && session.id !== firstId;
+
+/**
+ * Handles what the handler has thrown. Some frameworks throw their redirects, which Bun and Deno
+ * would turn into error pages.
+ * @param {Exchange} exchange @param {any} thrown @param {string | null} firstId
+ */
+async function respondToThrown(exchange, thrown, firstId) {
+  if (thrown instanceof Response) return respond(exchange, thrown);
+  const meant = responseFor(thrown);
+  if (meant) {
+    // SvelteKit adds its cookies to a redirect, and may send it as JSON. So let it respond, unless
+    // the browser needs a new session id.
+    const isFromSvelteKit = !thrown.digest;
+    if (isFromSvelteKit) {
+      await exchange.finish();
+      if (!hasNewId(exchange, firstId)) throw thrown;
+    }
+    const response = await respond(exchange, meant);
+    // Respond directly, because the framework's own response would lack the session headers.
+    if (exchange.added().length) return response;
+  }
+  if (exchange.session.id) await exchange.finish()?.catch(() => {});
+  throw thrown;
 }
 
 /** @param {api.Options} options @returns {api.WithSession} */
@@ -66,43 +110,22 @@ function cloakroom(options) {
       const headers = { 'cache-control': 'no-store' };
       return withHeaders(new Response(error.message, { status: 503, headers }), added());
     }
-    const { session, run, setsCookie, finish, savingLate } = exchange;
-    const respond = async (/** @type {Response | undefined} */ response) => {
-      try {
-        await finish(() => Object.fromEntries(response?.headers ?? []));
-      } catch (error) {
-        response?.body?.cancel().catch(() => {});
-        throw error;
-      }
-      if (response?.headers) return withHeaders(savingLate(response), added());
-      if (setsCookie()) throw new TypeError('the handler must return a Response for the cookie');
-      return /** @type {Response} */ (response); // Bun's handlers return nothing after an upgrade.
-    };
+    return runHandler(exchange, handler);
+  }
 
-    const { id } = session;
+  /** @param {Exchange} exchange @param {Parameters<api.Wrapper>[1]} handler */
+  async function runHandler(exchange, handler) {
+    const firstId = exchange.session.id;
     try {
-      return await run(async () => handler(session)).then(respond, async (thrown) => {
-        // Some frameworks throw their redirects. Bun and Deno would turn them into error pages.
-        if (thrown instanceof Response) return respond(thrown);
-        const meant = responseFor(thrown);
-        // SvelteKit adds its cookies to a redirect, and may send it as JSON. So let it respond,
-        // unless the browser needs a new session id.
-        if (meant && !thrown.digest) {
-          await finish();
-          if (!session.id || session.id === id) throw thrown;
-        }
-        const response = meant && await respond(meant);
-        // Respond directly, because the framework's own response would lack the session headers.
-        if (response && added().length) return response;
-        if (session.id) await finish()?.catch(() => {});
-        throw thrown;
-      });
+      return await exchange.run(async () => handler(exchange.session)).then(
+        (response) => respond(exchange, response),
+        (thrown) => respondToThrown(exchange, thrown, firstId));
     } catch (error) {
       // If the session id has changed, send the error response here. The framework's error page
       // would lack the new cookie, so the browser would lose its session.
-      if (!setsCookie() || !session.id || session.id === id) throw error;
+      if (!exchange.setsCookie || !hasNewId(exchange, firstId)) throw error;
       warn(`cloakroom-session: request failed after a session id change: ${Object(error).stack}`);
-      return withHeaders(new Response('Internal Server Error', { status: 500 }), added());
+      return withHeaders(new Response('Internal Server Error', { status: 500 }), exchange.added());
     }
   }
 

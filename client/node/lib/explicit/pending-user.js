@@ -60,13 +60,13 @@ class PendingUser {
   }
 
   /** Notices the same user's login through the data. @param {string} key @param {unknown} value */
-  noteSet(key, value) {
+  observeSet(key, value) {
     if (this.regeneration !== Regeneration.KEPT_USER) return;
     if (this.#userOf?.({ [key]: value }) === this.#core.user) this.assigned = this.#core.user;
   }
 
   /** Call it after each write. */
-  noteStored() {
+  markStored() {
     this.#isNamedByData = Boolean(this.#core.user && this.#userOf?.(this.#core.storedData()));
   }
 

@@ -2,12 +2,12 @@
 // time, and issues the cookie after each.
 'use strict';
 const { tokenHeaders } = require('../bearer');
+const { addOlderNames } = require('../compat/older-names');
 const { beginLogin } = require('../core/scope');
-const { updateAll } = require('../core/update');
+const { updateAll } = require('../core/update-all');
 const { noCookie } = require('../headers');
 const { idsOf, newId } = require('../ids');
 const { CloakroomError, text } = require('../link');
-const { addOlderNames } = require('../older-names');
 const { Draft } = require('./draft');
 
 /** @import * as api from '../../core' */
@@ -15,7 +15,7 @@ const { Draft } = require('./draft');
 /** @import { Scope } from '../core/scope' */
 /** @import * as core from '../core/session' */
 /** @import { UserOf } from '../core/users' */
-/** @import { Device } from '../device' */
+/** @import { Device } from '../device-state' */
 /** @typedef {api.OpenOptions & {isSkipped?: boolean, device?: Device, scope?: Scope}} Options */
 /**
  * @typedef {Omit<Options, 'meta'> & {cookie: string, meta: () => api.Meta | undefined,
@@ -72,9 +72,10 @@ class Session {
    * Applies the changes of `updateAllDevices` to the calling request's session.
    * @param {Session} session @param {string} user @param {Changes} changes
    */
-  static async adopt(session, user, changes) {
+  static async applyOwnUpdate(session, user, changes) {
     const core = session.#core;
-    if (user && core.user === user) await session.#enqueue(() => core.adopt(changes, session.data));
+    if (!user || core.user !== user) return;
+    await session.#enqueue(() => core.applyOwnUpdate(changes, session.data));
   }
 
   get id() {
@@ -96,7 +97,9 @@ class Session {
   }
 
   get sessionId() {
-    return this.id ?? (this.#draft.nextId ??= newId(this.user ?? undefined));
+    if (this.id) return this.id;
+    this.#draft.nextId ??= newId(this.user ?? undefined);
+    return this.#draft.nextId;
   }
 
   /** @returns {string | null} */
@@ -111,7 +114,8 @@ class Session {
     }
     const user = who || who === 0 ? text(who) : '';
     if (!this.#canSetCookie()) {
-      throw user ? noCookie('a login') : new CloakroomError(
+      if (user) throw noCookie('a login');
+      throw new CloakroomError(
         'NOCOOKIE no response would store this logout, so call session.logout()');
     }
     this.#draft.pending.assign(user);
@@ -122,7 +126,7 @@ class Session {
     if (key === 'user') this.user = value;
     else if (value === undefined) delete this.data[key];
     else this.data[key] = value;
-    this.#draft.pending.noteSet(key, value);
+    this.#draft.pending.observeSet(key, value);
   }
 
   get needsCommit() {
@@ -147,7 +151,8 @@ class Session {
   commit({ extendCookie = true } = {}) {
     return this.#write((draft, canSetCookie) => {
       const isDue = canSetCookie && extendCookie && draft.isCookieAging && !draft.changesUser;
-      return isDue ? draft.saveAndExtendCookie() : draft.save(canSetCookie);
+      if (isDue) return draft.saveAndExtendCookie();
+      return draft.save(canSetCookie);
     }).then(() => this.#draft.cookie.take());
   }
 
@@ -161,7 +166,9 @@ class Session {
       const user = text(who);
       if (!user) throw new TypeError('the user must not be empty');
       if (!canSetCookie) throw noCookie('a login');
-      if (this.#core.user && this.#core.user !== user && !draft.pending.isLeaving) draft.show({});
+      // Another user's data must not pass to this one, unless `regenerate` has chosen to keep them.
+      const switchesUser = this.#core.user && this.#core.user !== user;
+      if (switchesUser && !draft.pending.isLeaving) draft.show({});
       await draft.logIn(user, { maxAge, meta });
     });
   }
@@ -170,7 +177,8 @@ class Session {
     return this.#write(async (draft, canSetCookie) => {
       if (!this.user) throw new CloakroomError('NOSESSION nobody is logged in');
       if (!canSetCookie) throw noCookie('a login');
-      await (draft.changesUser ? draft.save(canSetCookie) : draft.stage().reauth());
+      if (draft.changesUser) await draft.save(canSetCookie);
+      else await draft.stage().reauth();
     });
   }
 
@@ -178,7 +186,8 @@ class Session {
     return this.#write(async (draft, canSetCookie) => {
       if (!canSetCookie) throw noCookie('a new id');
       if (draft.changesUser) await draft.save(canSetCookie);
-      await (this.id ? draft.stage().renew() : draft.save(canSetCookie));
+      if (this.id) await draft.stage().renew();
+      else await draft.save(canSetCookie);
     });
   }
 
@@ -201,7 +210,10 @@ class Session {
 
   /** @type {api.Session['logout']} */
   logout({ keepData = false } = {}) {
-    return this.#write(async (draft) => void await (keepData ? draft.logOut() : draft.end({})));
+    return this.#write(async (draft) => {
+      if (keepData) await draft.removeUser();
+      else await draft.logOut({});
+    });
   }
 
   /** @type {api.Session['increment']} */
@@ -246,16 +258,18 @@ class Session {
     return this.#asUser(0, async (user) => {
       const format = formatOf(this.#settings.userOf);
       const { count, changes } = await updateAll(this.#core.sessions, format, user, set, remove);
-      await this.#core.adopt(changes, this.data);
+      await this.#core.applyOwnUpdate(changes, this.data);
       return count;
     });
   }
 
   whyEnded() {
     return this.#enqueue(async () => {
-      let ended = null;
-      for (const id of idsOf(this.#settings.cookie)) ended ??= await this.#core.sessions.why(id);
-      return ended;
+      for (const id of idsOf(this.#settings.cookie)) {
+        const ended = await this.#core.sessions.why(id);
+        if (ended) return ended;
+      }
+      return null;
     });
   }
 
@@ -271,8 +285,9 @@ class Session {
     if (this.#draft.changesUser) await this.save();
     return this.#enqueue(async () => {
       // For a socket, use the last known user, who may be logged in even though a write failed.
-      const user = this.#core.isHeld ? this.#core.user : this.user;
-      return user ? call(user) : otherwise;
+      const user = this.#core.hasSocketAccess ? this.#core.user : this.user;
+      if (!user) return otherwise;
+      return call(user);
     });
   }
 
@@ -290,9 +305,10 @@ class Session {
   /** Runs a call that may change the data or the id.
    * @template T @param {(draft: Draft, canSetCookie: boolean) => Promise<T>} call */
   #write(call) {
-    const [draft, canSetCookie] = [this.#draft, this.#canSetCookie()];
+    const draft = this.#draft;
+    const canSetCookie = this.#canSetCookie();
     return this.#enqueue(async () => {
-      this.#core.isHeld ||= !canSetCookie;
+      if (!canSetCookie) this.#core.hasSocketAccess = true;
       try {
         const result = await call(draft, canSetCookie);
         // After a lost reply, the cookie holds both the old and the new session id. Before reducing
@@ -304,8 +320,9 @@ class Session {
         draft.revert();
         throw error;
       } finally {
+        // A failed call may have changed the id too, as when a login's reply was lost.
         if (canSetCookie && draft.cookie.isOutdated) draft.cookie.issue();
-        draft.pending.noteStored();
+        draft.pending.markStored();
       }
     });
   }

@@ -1,19 +1,20 @@
 // Implements the `Sessions` class of cloakroom-session/core, documented in core.d.ts.
 'use strict';
 const { bearerIdOf } = require('../bearer');
+const { addOlderNames } = require('../compat/older-names');
 const { beginLogin, callerScope, currentScope } = require('../core/scope');
 const core = require('../core/sessions');
-const { updateAll } = require('../core/update');
+const { updateAll } = require('../core/update-all');
 const { hideFalseUser, userFinder } = require('../core/users');
 const { deviceCheck, refuseDeviceOptions } = require('../device');
 const { text } = require('../link');
-const { addOlderNames } = require('../older-names');
 const { Sockets } = require('../sockets/sockets');
 const { facadeOf, sessionOf } = require('./facade');
 const { checkMaxAge, lifetimeIn, maxAgeOf } = require('./lifetime');
 const { Session, formatOf } = require('./session');
 
 /** @import * as api from '../../core' */
+/** @import { Options, Settings } from './session' */
 
 // The format of a valid cookie. Cookies are unsigned, so anything else counts as an unknown id.
 const COOKIE_VALUE = /^[\w.~-]{22,256}$/;
@@ -36,9 +37,9 @@ class Sessions {
   cookieName;
 
   /** @param {api.SessionsOptions & api.DeviceOptions} options
-   * @param {boolean} [hasAdapter] whether a framework adapter is used, as device binding requires
+   * @param {{hasAdapter?: boolean}} [use] device binding requires a framework adapter
    */
-  constructor({ maxAge, secret, user, ...options }, hasAdapter) {
+  constructor({ maxAge, secret, user, ...options }, { hasAdapter } = {}) {
     if (!hasAdapter) refuseDeviceOptions('the core', options, ['bindToDevice']);
     this.#check = deviceCheck(options);
     this.#acceptsBearer = options.bearer;
@@ -57,15 +58,12 @@ class Sessions {
     this.#sockets = new Sockets(options);
   }
 
-  /** @param {string | null} [value] @param {import('./session').Options} [options] */
+  /** @param {string | null} [value] @param {Options} [options] */
   async open(value, options = {}) {
-    const { form, header, isSkipped, onCookie, socket, scope = callerScope() } = options;
-    const mayBeBearer = this.#acceptsBearer && header && !isSkipped;
-    const bearer = mayBeBearer ? bearerIdOf(header, typeof value === 'string') : undefined;
-    const isBearer = bearer !== undefined;
-    const [cookie, device] = isBearer ? [bearer] : [validCookie(value), options.device];
+    const { scope = callerScope() } = options;
+    const settings = this.#settingsFor(value, options);
+    const { cookie, device, isBearer, isSkipped, meta, socket } = settings;
     const isCookieless = options.canSetCookie?.() === false;
-    const meta = () => (typeof options.meta === 'function' ? options.meta() : options.meta);
     const purpose = socket ? 'socket' : 'page';
     let stored = await this.#core.open(cookie, purpose,
       () => this.#check(options.deviceCookie, meta, isBearer));
@@ -74,17 +72,39 @@ class Sessions {
       stored = await device.choose(stored, validCookie(device.guestCookie), purpose);
     }
     stored.join(scope);
-    stored.isHeld = socket || isCookieless;
+    stored.hasSocketAccess = socket || isCookieless;
+    this.#prepare(stored, options.form);
+    const session = new Session(stored, settings);
+    scope.explicit = session;
+    return facadeOf(session);
+  }
+
+  /** @param {string | null | undefined} value @param {Options} options @returns {Settings} */
+  #settingsFor(value, options) {
+    const { header, isSkipped, onCookie, socket } = options;
+    const mayBeBearer = this.#acceptsBearer && header && !isSkipped;
+    const hasCookie = typeof value === 'string';
+    const bearer = mayBeBearer ? bearerIdOf(header, hasCookie) : undefined;
+    const isBearer = bearer !== undefined;
+    return {
+      cookie: bearer ?? validCookie(value),
+      device: isBearer ? undefined : options.device,
+      canSetCookie: options.canSetCookie ?? (() => !socket),
+      meta: () => (typeof options.meta === 'function' ? options.meta() : options.meta),
+      isBearer, isSkipped, onCookie, socket,
+      maxAge: this.#maxAge,
+      userOf: this.#userOf,
+    };
+  }
+
+  /**
+   * Applies the options `secret` and `user` to a session that has just been read.
+   * @param {import('../core/session').Session} stored @param {Options['form']} form
+   */
+  #prepare(stored, form) {
     const secret = this.#secret;
     if (secret && form) stored.form = () => ({ ...form, secret });
     if (stored.id && this.#userOf) hideFalseUser(stored, this.#userOf);
-    const session = new Session(stored, {
-      canSetCookie: options.canSetCookie ?? (() => !socket),
-      cookie, device, isBearer, isSkipped, meta, onCookie, socket,
-      maxAge: this.#maxAge, userOf: this.#userOf,
-    });
-    scope.explicit = session;
-    return facadeOf(session);
   }
 
   beginLogin() {
@@ -108,11 +128,12 @@ class Sessions {
 
   /** @type {api.Sessions['updateAllDevices']} */
   async updateAllDevices(who, set, remove) {
-    const [user, caller] = [text(who), currentScope()?.explicit];
+    const user = text(who);
+    const caller = currentScope()?.explicit;
     const format = formatOf(this.#userOf);
     const { count, changes } = await updateAll(this.#core, format, user, set, remove);
     const isOwn = caller instanceof Session && Session.coreOf(caller).sessions === this.#core;
-    if (isOwn) await Session.adopt(caller, user, changes);
+    if (isOwn) await Session.applyOwnUpdate(caller, user, changes);
     return count;
   }
 

@@ -5,7 +5,7 @@ const { createHmac } = require('node:crypto');
 const { NO_ID, bearerIdOf, tokenHeaders } = require('../bearer');
 const { guestNameOf } = require('../device');
 const { addAtWriteHead } = require('../headers');
-const { visitOf } = require('./request');
+const { stateOf } = require('./request');
 
 /**
  * Returns the result of `bearerIdOf` for an Express request.
@@ -38,8 +38,8 @@ function sendAsHeader(req, res, name, presented) {
     const own = lines.filter((line) => line.startsWith(`${name}=`));
     if (own.length) res.setHeader('set-cookie', lines.filter((line) => !own.includes(line)));
     const id = /=s%3A([\w~-]+)\./.exec(own.join())?.[1];
-    const core = visitOf(req)?.core;
-    return tokenHeaders(id ?? (core?.hasLeft && !core.id ? '' : undefined), presented);
+    const core = stateOf(req)?.core;
+    return tokenHeaders(id ?? (core?.hasEndedOwnSession && !core.id ? '' : undefined), presented);
   });
 }
 

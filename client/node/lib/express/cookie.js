@@ -5,11 +5,11 @@ const { TOKEN_HEADER } = require('../bearer');
 const { guestNameOf } = require('../device');
 const { headersOf, isCacheHeader, isShared, makePrivate } = require('../headers');
 
-/** @import { Visit } from './visit' */
+/** @import { RequestState } from './request-state' */
 
 /**
  * Renames a guest's cookie, and makes its response private.
- * @param {Visit} visit @param {() => unknown} writeHead
+ * @param {RequestState} state @param {() => unknown} writeHead
  */
 function adjustCookie({ device, res }, writeHead) {
   const { setHeader } = res;
@@ -30,38 +30,83 @@ function adjustCookie({ device, res }, writeHead) {
 
 /**
  * Sends the headers with the right session id.
- * @param {Visit} visit @param {boolean} addsHeaders whether `writeHead` was given further headers
+ * @param {RequestState} state @param {unknown[]} args the arguments of `writeHead`
  * @param {() => unknown} writeHead express-session's `writeHead`, which sets the cookie
  */
-function sendHeaders(visit, addsHeaders, writeHead) {
-  const { core, device, ids, req, res } = visit;
+function sendHeaders(state, args, writeHead) {
+  const { core, ids, req, res } = state;
   if (!req.session || res.headersSent) return writeHead();
-  const mayAdjust = addsHeaders || device?.isGuest || res.getHeaderNames().some(isCacheHeader);
-  const isSaved = visit.site.ending?.isSaved;
-  const user = isSaved ? core.user : visit.currentUser();
-  const id = isSaved || (core.isJustReplaced && !user) ? core.id : visit.id;
-  // Save a login, logout or new id now, because a stream may stay open for a long time.
-  if (user !== core.user || (core.id && id !== core.id)) {
-    visit.save(true).catch((error) => visit.steps.reportLater(error));
-  }
+  const mayAdjust = mayNeedAdjusting(state, args);
+  const isSaved = state.site.ending?.isSaved;
+  const { id, user } = isSaved ? core : unsavedLogin(state);
+  if (!isSaved) saveEarly(state, id, user);
   const { assigned, next } = ids;
-  if (id === core.id && core.cookie !== id) {
-    // The outcome of a login or renewal is unknown, so the browser gets both ids.
-    ids.next = { id: core.cookie, user, reads: 0 };
-    ids.assigned = undefined;
-  } else if (id === core.id && (!id || core.isStale)) {
-    ids.assigned = { id: undefined }; // Without an id, express-session sets no cookie.
-  }
-  // Switch from the guest cookie to the session cookie even if the login is still being saved.
-  if (device?.isGuest && !isSaved && user) device.endGuest();
+  if (id === core.id) chooseCookie(state, user);
   try {
-    return mayAdjust ? adjustCookie(visit, writeHead) : writeHead();
+    if (mayAdjust) return adjustCookie(state, writeHead);
+    return writeHead();
   } finally {
     ids.assigned = assigned;
     ids.next = isSaved && core.id ? undefined : next;
-    const sent = String(res.getHeader(req.isBearer ? TOKEN_HEADER : 'set-cookie'));
-    if (id && sent.includes(id)) ids.sent = id;
+    recordSentId(state, id);
   }
+}
+
+/**
+ * Whether the cookie may be a guest's, or be on a response that shared caches can keep.
+ * @param {RequestState} state @param {unknown[]} args the arguments of `writeHead`
+ */
+function mayNeedAdjusting({ device, res }, args) {
+  const addsHeaders = args.length > 1;
+  return addsHeaders || device?.isGuest || res.getHeaderNames().some(isCacheHeader);
+}
+
+/**
+ * Returns the id and the user that the session's next save will store.
+ * @param {RequestState} state
+ */
+function unsavedLogin(state) {
+  const { core } = state;
+  const user = state.currentUser();
+  // By the rule "a replaced id starts no session", a late request gets a new id only by a login.
+  if (core.cookieWasReplaced && !user) return { id: core.id, user };
+  return { id: state.id, user };
+}
+
+/**
+ * Saves a login, logout or new id when the headers go out, because a stream may stay open for a
+ * long time.
+ * @param {RequestState} state @param {string} id @param {string} user
+ */
+function saveEarly(state, id, user) {
+  const { core, device } = state;
+  if (user !== core.user || (core.id && id !== core.id)) {
+    state.save({ isImplicit: true }).catch((error) => state.steps.reportLater(error));
+  }
+  // Switch from the guest cookie to the session cookie even if the login is still being saved.
+  if (device?.isGuest && user) device.endGuest();
+}
+
+/**
+ * Decides what express-session finds in `req.sessionID` when the session needs no new id.
+ * @param {RequestState} state @param {string} user
+ */
+function chooseCookie({ core, ids }, user) {
+  if (core.cookie !== core.id) {
+    // The reply to a login or renewal was lost, so the browser gets both ids.
+    ids.next = { id: core.cookie, user, reads: 0 };
+    ids.assigned = undefined;
+  } else if (!core.id || core.isStale) {
+    // Without an id, express-session sets no cookie. That upholds the rule "a late response keeps
+    // the newer cookie".
+    ids.assigned = { id: undefined };
+  }
+}
+
+/** @param {RequestState} state @param {string} id */
+function recordSentId({ ids, req, res }, id) {
+  const header = String(res.getHeader(req.isBearer ? TOKEN_HEADER : 'set-cookie'));
+  if (id && header.includes(id)) ids.sent = id;
 }
 
 /**
@@ -78,18 +123,19 @@ function withdrawCookie(res, id) {
 
 /**
  * Ends the response, and keeps express-session from saving the session again.
- * @param {Visit} visit @param {boolean} hasSaved
+ * @param {RequestState} state @param {{hasSaved: boolean}} outcome
  * @param {() => unknown} end express-session's `res.end`
  */
-function sendEnd(visit, hasSaved, end) {
-  const { core, ids, req, res, site } = visit;
-  // A save after `writeHead` may have found that the browser has a newer id.
-  const isLate = core.id ? core.isStale && core.id === ids.sent : core.isJustReplaced;
+function sendEnd(state, { hasSaved }, end) {
+  const { core, ids, req, res, site } = state;
+  // Suppose that the application writes the headers, another request replaces the id, and this
+  // request's save then notices that. The buffered cookie would overwrite the newer one.
+  const isLate = core.id ? core.isStale && core.id === ids.sent : core.cookieWasReplaced;
   if (isLate && ids.sent) withdrawCookie(res, ids.sent);
   // express-session's own save is needed only for an empty session under `saveUninitialized`.
   site.ending = { req, isSaved: hasSaved || !ids.draft };
   // Pin the session id, so that changes made after `res.end` cannot replace it.
-  if (req.session && !ids.draft) ids.assigned ??= { id: core.id || visit.id };
+  if (req.session && !ids.draft) ids.assigned ??= { id: core.id || state.id };
   try {
     return end();
   } finally {
@@ -100,11 +146,11 @@ function sendEnd(visit, hasSaved, end) {
 /**
  * Records that the session id was sent in a Socket.IO WebSocket handshake. The store can only tell
  * because express-session calls `touch` when it sets the cookie.
- * @param {Visit} visit
+ * @param {RequestState} state
  */
-function noteHandshakeCookie(visit) {
-  const { ids, req } = visit;
-  if (req.upgrade && ids.draft && !req.socket?.bytesWritten) ids.sent = visit.id;
+function recordHandshakeCookie(state) {
+  const { ids, req } = state;
+  if (req.upgrade && ids.draft && !req.socket?.bytesWritten) ids.sent = state.id;
 }
 
-module.exports = { noteHandshakeCookie, sendEnd, sendHeaders };
+module.exports = { recordHandshakeCookie, sendEnd, sendHeaders };

@@ -35,9 +35,25 @@ function storable(data) {
  */
 const snapshot = (data) => JSON.parse(JSON.stringify(storable(data)));
 
+/**
+ * Whether a session differs from what is stored. Under the id that the browser already has, a
+ * change of the cookie counts only if it changes the lifetime.
+ * @param {import('../core/session').Session} core @param {Data} session
+ * @param {string | undefined} originalId the id with which the request began
+ */
+function hasChanges(core, session, originalId) {
+  try {
+    return core.changedKeys(storable(session)).some((key) => key !== 'cookie'
+      || core.id !== originalId || secondsOf(session) !== secondsOf(core.storedData()));
+  } catch {
+    return true; // Ignore the error here, because saving the session will report it.
+  }
+}
+
 /** Restores the cookie's `expires`, which is not stored. @param {Data} data */
 function withExpiry(data) {
-  const ms = (data.cookie ??= {}).originalMaxAge;
+  data.cookie ??= {};
+  const ms = data.cookie.originalMaxAge;
   data.cookie.expires = typeof ms === 'number' ? new Date(Date.now() + ms) : null;
   return data;
 }
@@ -49,5 +65,5 @@ const defaultMeta = (req) => ({
 });
 
 module.exports = {
-  RESERVED_KEYS, defaultMeta, isEmpty, isExpired, secondsOf, snapshot, storable, withExpiry,
+  RESERVED_KEYS, defaultMeta, hasChanges, isEmpty, isExpired, secondsOf, snapshot, withExpiry,
 };

@@ -41,7 +41,8 @@ class Ids {
 
   /** Makes up the id of a request that has no session. */
   begin() {
-    this.#first = this.draft = newId();
+    this.draft = newId();
+    this.#first = this.draft;
   }
 
   /** Returns the id for express-session's first read, and undefined from then on. */
@@ -51,8 +52,22 @@ class Ids {
     return first;
   }
 
-  /** Decides the next id. @param {string} user @param {Session} core */
+  /**
+   * Whether the next id can no longer change. A late request gets a cookie only by logging in, so
+   * its anonymous id is never decided.
+   * @param {Session} core
+   */
+  isDecided(core) {
+    return this.next !== undefined && (this.next.user !== '' || !core.cookieWasReplaced);
+  }
+
+  /**
+   * Chooses the next id. Only a user's id replaces one that was chosen earlier.
+   * @param {string} user @param {Session} core
+   */
   reserve(user, core) {
+    if (this.next && !user) return;
+    // An anonymous id stays in the cluster slot of the session that it continues.
     const id = user ? newId(user) : this.draft ?? newId(core.user || core.id);
     this.next = { id, user, reads: 0 };
   }
@@ -72,9 +87,23 @@ class Ids {
     return id === this.original || id === this.sent;
   }
 
+  /**
+   * Drops the next id once a write has stored it, or has found that it must not.
+   * @param {Session} core @param {import('./save').Write} write
+   */
+  afterWrite(core, { id, mayDeriveId }) {
+    this.draft = undefined;
+    // The application read `req.sessionID` during this write, but the login stored its derived id.
+    // Keep the one that the application saw, so that the next save moves the session there.
+    const appSawOtherId = mayDeriveId && this.isFinal(id) && core.id !== id;
+    const isSettled = core.id || core.isRefused || core.cookieWasReplaced;
+    if (isSettled && !appSawOtherId && this.next?.id === id) this.next = undefined;
+  }
+
   /** Drops the ids that are not stored. */
   forget() {
-    this.next = this.draft = undefined;
+    this.next = undefined;
+    this.draft = undefined;
   }
 }
 

@@ -15,11 +15,13 @@ const { isPoll } = require('./sockets');
 /**
  * @typedef {object} Opening The request details that are needed to read a session.
  * @property {any} [req]
- * @property {() => import('../link').Word[]} [check]
- * @property {import('../device').Device} [device]
+ * @property {() => import('../link').Arg[]} [check]
+ * @property {import('../device-state').Device} [device]
  * @property {string} [guestId]
  * @property {boolean} [isBearer]
- * @property {boolean} [hasNoId] whether the id that express-session was shown is only a placeholder
+ * @property {string} [shownId] an id that express-session is shown as if it were the cookie's
+ * @property {boolean} [hasNoId] whether the request has no session id. `shownId` then only makes
+ *   express-session call the store.
  */
 
 /**
@@ -69,6 +71,40 @@ const httpOf = (req) => ({
   header: (name) => req.headers[name],
 });
 
+/**
+ * Whether the request's response can set a cookie. A long poll must not, because the browser may
+ * have a newer one by the time it ends.
+ * @param {any} req @param {any} res
+ */
+const canRespond = (req, res) => Boolean(res.writeHead) && !req.upgrade && !isPoll(req);
+
+/**
+ * Answers a browser's device proof. Returns false for any other request.
+ * @param {Binding} binding @param {any} req @param {any} res @param {Callback} next
+ */
+function answerProof(binding, req, res, next) {
+  const answering = binding.answer(httpOf(req));
+  if (!answering) return false;
+  answering.then(({ status, headers, body }) => {
+    res.writeHead(status, headers);
+    res.end(body);
+  }).catch(next);
+  return true;
+}
+
+/**
+ * Puts a cookie in front of the request's own.
+ * @param {any} req @param {string} pair @returns {() => void} restores the header
+ */
+function showCookie(req, pair) {
+  const { cookie } = req.headers;
+  req.headers.cookie = `${pair}; ${cookie ?? ''}`;
+  return () => {
+    if (cookie === undefined) delete req.headers.cookie;
+    else req.headers.cookie = cookie;
+  };
+}
+
 /** @param {Site} site @param {api.StoreOptions} options @param {any} sessionOptions
  * @param {Function} middleware the express-session middleware, created with `sessionOptions`
  * @returns {any} */
@@ -78,49 +114,56 @@ function showingRequests(site, options, sessionOptions, middleware) {
   const name = sessionOptions.name || sessionOptions.key || 'connect.sid';
   const bindingOf = bindingFinder(options, name, sessionOptions.cookie);
   if (options.bindToDevice) {
-    site.presented = new PresentedTokens((req) => (
-      check((site.devices.get(req) ?? bindingOf(req)?.begin(httpOf(req)))?.cookie, () => ({}))));
+    site.presented = new PresentedTokens((req) => {
+      const device = site.devices.get(req) ?? bindingOf(req)?.begin(httpOf(req));
+      return check(device?.cookie, () => ({}));
+    });
   }
-  /**
-   * Named like express-session's middleware, so that the testing module's `login` finds it.
-   * @param {any} req @param {any} res @param {Callback} next
-   */
-  return function session(req, res, next) {
-    const binding = bindingOf(req);
-    const http = httpOf(req);
-    // A long poll must not set the device cookie, because the browser may have a newer one by the
-    // time it ends.
-    const canRespond = Boolean(res.writeHead) && !req.upgrade && !isPoll(req);
-    const answering = canRespond && binding?.answer(http);
-    if (answering) {
-      return void answering.then(({ status, headers, body }) => {
-        res.writeHead(status, headers);
-        res.end(body);
-      }).catch(next);
-    }
-    const bearer = options.bearer && !req.session ? presentedId(req, name) : undefined;
-    const isBearer = bearer !== undefined;
-    if (isBearer) req.isBearer = true;
-    if (isBearer && canRespond) sendAsHeader(req, res, name, bearer);
-    const device = req.session || isBearer ? undefined : binding?.begin(http);
-    if (device) site.devices.set(req, device);
-    if (device && canRespond) addAtWriteHead(res, device.headers);
-    const guestId = device?.guestCookie && signedId(req, guestNameOf(name), secret);
-    const { cookie } = req.headers;
+
+  /** @param {any} req @param {any} res @param {Binding} [binding] @returns {Opening} */
+  function openingOf(req, res, binding) {
+    if (req.session) return { req }; // An earlier middleware has opened the session.
+    const bearer = options.bearer ? presentedId(req, name) : undefined;
+    if (bearer !== undefined) return bearerOpening(req, res, bearer);
+    if (binding) return deviceOpening(req, res, binding);
+    return { req };
+  }
+
+  /** @param {any} req @param {any} res @param {string} bearer @returns {Opening} */
+  function bearerOpening(req, res, bearer) {
+    req.isBearer = true;
+    if (canRespond(req, res)) sendAsHeader(req, res, name, bearer);
+    return { req, isBearer: true, shownId: bearer, hasNoId: bearer === '' };
+  }
+
+  /** @param {any} req @param {any} res @param {Binding} binding @returns {Opening} */
+  function deviceOpening(req, res, binding) {
+    const device = binding.begin(httpOf(req));
+    site.devices.set(req, device);
+    if (canRespond(req, res)) addAtWriteHead(res, () => device.headers());
+    const guestId = device.guestCookie && signedId(req, guestNameOf(name), secret);
     // Without a session cookie, express-session would not call the store.
     const isOnlyGuest = Boolean(guestId) && !signedId(req, name, secret);
-    const shownId = isOnlyGuest ? guestId : bearer;
-    const shown = shownId !== undefined && signedCookie(shownId, secret ?? req.secret);
-    if (shown) req.headers.cookie = `${name}=${shown}; ${cookie ?? ''}`;
-    site.opening = {
-      req, device, guestId, isBearer,
-      hasNoId: isOnlyGuest || bearer === '',
-      check: () => check(device?.cookie, () => site.meta(req), isBearer),
-    };
+    const shownId = isOnlyGuest ? guestId : undefined;
+    return { req, device, guestId, shownId, hasNoId: isOnlyGuest };
+  }
+
+  /**
+   * Runs express-session. Its call of `get` finds the request in `site.opening`.
+   * @param {Opening} opening @param {any} res @param {Callback} next
+   */
+  function runMiddleware(opening, res, next) {
+    const { req, device, isBearer, shownId } = opening;
+    /** @type {(() => void) | undefined} */
+    let restoreCookie;
+    if (shownId !== undefined) {
+      restoreCookie = showCookie(req, `${name}=${signedCookie(shownId, secret ?? req.secret)}`);
+    }
+    opening.check = () => check(device?.cookie, () => site.meta(req), isBearer);
+    site.opening = opening;
     const restore = () => {
       site.opening = undefined;
-      if (shown && cookie === undefined) delete req.headers.cookie;
-      else if (shown) req.headers.cookie = cookie;
+      restoreCookie?.();
     };
     try {
       return middleware(req, res, (/** @type {unknown} */ error) => {
@@ -132,6 +175,20 @@ function showingRequests(site, options, sessionOptions, middleware) {
     } finally {
       restore();
     }
+  }
+
+  /**
+   * Named like express-session's middleware, so that the testing module's `login` finds it.
+   * @param {any} req @param {any} res @param {Callback} next
+   */
+  return function session(req, res, next) {
+    const binding = bindingOf(req);
+    if (binding && canRespond(req, res)) {
+      const isAnswered = answerProof(binding, req, res, next);
+      if (isAnswered) return undefined;
+    }
+    const opening = openingOf(req, res, binding);
+    return runMiddleware(opening, res, next);
   };
 }
 

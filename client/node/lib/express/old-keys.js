@@ -29,7 +29,7 @@ const isFinal = (error) => (
 const markOf = (key) => `cloakroom:moved:${createHash('sha256').update(key).digest('hex')}`;
 
 class OldKeys {
-  /** @type {(name: string, key: string, ...words: (string | number)[]) => Promise<any>} */
+  /** @type {(name: string, key: string, ...args: (string | number)[]) => Promise<any>} */
   #call;
   #prefix;
   #serializer;
@@ -47,7 +47,7 @@ class OldKeys {
     const send = sender(owner);
     // Only ioredis applies its option `keyPrefix` to raw commands.
     const outer = isIoredis(owner) ? '' : owner._keyPrefix ?? '';
-    this.#call = (name, key, ...words) => send(outer + key, [name, outer + key, ...words]);
+    this.#call = (name, key, ...args) => send(outer + key, [name, outer + key, ...args]);
     this.#prefix = options.prefix ?? 'sess:';
     this.#serializer = options.serializer ?? JSON;
     this.#keep = options.keep;
@@ -73,7 +73,8 @@ class OldKeys {
     };
     const text = await this.#call('get', key).catch(unlessFinal);
     if (!text) return false;
-    if (!await this.#hasMoved(key)) {
+    const hasMoved = await this.#hasMoved(key);
+    if (!hasMoved) {
       let data, converted;
       try {
         data = await this.#serializer.parse(String(text));
@@ -107,8 +108,10 @@ class OldKeys {
 
   /** @param {string} key */
   async #hasMoved(key) {
-    return Boolean(await this.#call('get', markOf(key))
-      ?? await this.#sessions.onToken('GET', this.#markId(key), 'NODATA'));
+    const markKey = await this.#call('get', markOf(key));
+    if (markKey !== null) return Boolean(markKey);
+    const markSession = await this.#sessions.onToken('GET', this.#markId(key), 'NODATA');
+    return Boolean(markSession);
   }
 
   /**
@@ -118,7 +121,9 @@ class OldKeys {
   async secondsLeft(id) {
     const key = this.#prefix + id;
     const left = Number(await this.#call('ttl', key));
-    if (left === -2 || await this.#hasMoved(key)) return 0;
+    if (left === -2) return 0;
+    const hasMoved = await this.#hasMoved(key);
+    if (hasMoved) return 0;
     return left < 0 ? Infinity : Math.max(left, 1);
   }
 
@@ -131,9 +136,13 @@ class OldKeys {
     const seconds = left === -1 ? SECONDS_MAX
       : Math.min(Math.ceil(Math.max(left, maxAge / 1000)) + STAGE_SECONDS, SECONDS_MAX);
     await this.#call('set', markOf(key), '1', ...(left === -1 ? [] : ['EX', seconds]));
-    const words = [this.#markId(key), '', 'NX', 'IDLE', seconds, 'ABS', seconds];
-    await this.#sessions.issue('PUT', words).catch((error) => (
-      hasCode(error, 'QUOTA', 'NOSESSION') ? this.#call('del', key) : Promise.reject(error)));
+    const args = [this.#markId(key), '', 'NX', 'IDLE', seconds, 'ABS', seconds];
+    try {
+      await this.#sessions.issue('PUT', args);
+    } catch (error) {
+      if (!hasCode(error, 'QUOTA', 'NOSESSION')) throw error;
+      await this.#call('del', key); // Without its marker, the key could migrate a second time.
+    }
   }
 
   /** @param {string} id */

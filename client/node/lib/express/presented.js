@@ -5,10 +5,10 @@ const { channel } = require('node:diagnostics_channel');
 const { unescape } = require('node:querystring');
 const { currentScope, enterScope, runIn, scopeOf } = require('../core/scope');
 const { idsOf } = require('../ids');
-const { visitOf } = require('./request');
+const { stateOf } = require('./request');
 
 /** @import { Session } from '../core/session' */
-/** @import { Word } from '../link' */
+/** @import { Arg } from '../link' */
 
 const connections = channel('net.server.socket');
 
@@ -56,7 +56,11 @@ const unescaped = (text) => unescape(unescape(text))
 /** @param {string} id @param {string} text */
 function isSubsequence(id, text) {
   let at = 0;
-  return [...id].every((letter) => (at = text.indexOf(letter, at) + 1));
+  for (const letter of id) {
+    at = text.indexOf(letter, at) + 1;
+    if (at === 0) return false;
+  }
+  return true;
 }
 
 /** Whether the request contains any of the session ids, or undefined if that is unknown.
@@ -75,6 +79,22 @@ function presents(req, ids) {
   return body === undefined || mayHide ? undefined : false;
 }
 
+/**
+ * Whether an id needs the device check. If it is unclear where the id came from, it is trusted only
+ * if another session of the same user has passed the check in this request.
+ * @param {import('../core/sessions').Sessions} sessions @param {any} req @param {string} id
+ * @param {Map<string, string>} admitted the users of the ids that have passed the check
+ */
+async function needsCheck(sessions, req, id, admitted) {
+  const ids = idsOf(id);
+  const isPresented = presents(req, ids);
+  if (isPresented !== undefined) return isPresented;
+  if (ids.length > 1 || !admitted.size) return true;
+  const admittedUsers = [...admitted.values()];
+  const user = await sessions.userOf(id);
+  return user === undefined || !admittedUsers.includes(user);
+}
+
 class PresentedTokens {
   #checkOf;
   /**
@@ -83,7 +103,7 @@ class PresentedTokens {
    */
   #admitted = new WeakMap();
 
-  /** @param {(req: any) => Word[]} checkOf builds a request's device options for GET */
+  /** @param {(req: any) => Arg[]} checkOf builds a request's device options for GET */
   constructor(checkOf) {
     this.#checkOf = checkOf;
     connections.unsubscribe(onConnection);
@@ -91,23 +111,26 @@ class PresentedTokens {
   }
 
   /** @param {import('../core/sessions').Sessions} sessions @param {string} id
-   * @param {(check?: () => Word[]) => Promise<Session>} open */
+   * @param {(check?: () => Arg[]) => Promise<Session>} open */
   async open(sessions, id, open) {
     const req = currentScope()?.req;
     if (!req?.headers || !id) return open();
-    const admitted = this.#admitted.get(req) ?? new Map();
-    this.#admitted.set(req, admitted);
-    const own = visitOf(req)?.core;
-    if (own?.user) admitted.set(own.id, own.user);
+    const admitted = this.#admittedIn(req);
     if (admitted.has(id)) return open();
-    const ids = idsOf(id);
-    const mayBeOwn = ids.length === 1 && admitted.size > 0;
-    const needsCheck = presents(req, ids)
-      ?? !(mayBeOwn && [...admitted.values()].includes(await sessions.userOf(id)));
-    if (!needsCheck) return open();
+    const isChecked = await needsCheck(sessions, req, id, admitted);
+    if (!isChecked) return open();
     const session = await open(() => this.#checkOf(req));
     if (session.user) admitted.set(session.id, session.user);
     return session;
+  }
+
+  /** @param {any} req @returns {Map<string, string>} */
+  #admittedIn(req) {
+    const admitted = this.#admitted.get(req) ?? new Map();
+    this.#admitted.set(req, admitted);
+    const own = stateOf(req)?.core;
+    if (own?.user) admitted.set(own.id, own.user);
+    return admitted;
   }
 }
 

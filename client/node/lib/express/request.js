@@ -1,22 +1,22 @@
 // Implements `req.session`, `req.sessionID` and the hook for Passport's login. They delegate to the
-// Visit object, which holds the per-request state.
+// request's RequestState.
 'use strict';
 const { Cookie, Session } = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
 const { nextTick } = require('../clock');
-const { noteHandshakeCookie } = require('./cookie');
+const { recordHandshakeCookie } = require('./cookie');
 const { withExpiry } = require('./data');
 
 /** @import * as core from '../core/session' */
-/** @import { Visit } from './visit' */
+/** @import { RequestState } from './request-state' */
 /** @import { Callback } from '../answer' */
 
-const VISIT = Symbol('visit');
+const STATE = Symbol('request state');
 const CORE = Symbol('core session');
 const MANAGER = Symbol("Passport's session manager");
 
-/** @param {any} req @returns {Visit} */
-const visitOf = (req) => req?.[VISIT];
+/** @param {any} req @returns {RequestState} */
+const stateOf = (req) => req?.[STATE];
 
 /** The core session from which these data were loaded. @param {any} data
  * @returns {core.Session | undefined} */
@@ -28,37 +28,37 @@ const setCore = (data, value) => Object.defineProperty(data, CORE, { value, conf
 /** A session whose id, unlike in express-session, can change at login. */
 class RequestSession extends Session {
   get id() {
-    return visitOf(this.req).id;
+    return stateOf(this.req).id;
   }
 
   /** @param {Callback} [callback] */
   save(callback) {
-    const visit = visitOf(this.req);
+    const state = stateOf(this.req);
     // express-session wraps `save` in a function that reads the id, but only for its debug log.
-    if (this === this.req.session && Object.hasOwn(this, 'save')) visit.ids.countReads(-1);
-    this.req.sessionStore.set(visit.idToSave(this), this, callback ?? visit.failResponse);
+    if (this === this.req.session && Object.hasOwn(this, 'save')) state.ids.countReads(-1);
+    this.req.sessionStore.set(state.idToSave(this), this, callback ?? state.failResponse);
     return this;
   }
 
   /** @param {Callback} callback */
   reload(callback) {
     const { req } = this;
-    const { core } = visitOf(req);
+    const { core } = stateOf(req);
     // A request that may start no session has none to reload, even after a save.
-    if (!core.id && (core.isRefused || core.isJustReplaced)) nextTick(callback);
-    else visitOf(req).reload(this, (id) => super.reload.call({ req, id }, callback));
+    if (!core.id && (core.isRefused || core.cookieWasReplaced)) nextTick(callback);
+    else stateOf(req).reload(this, (id) => super.reload.call({ req, id }, callback));
     return this;
   }
 
   /** @param {Callback} [callback] */
   destroy(callback) {
-    const visit = visitOf(this.req);
-    answer(visit.destroy(), callback ?? visit.failResponse);
+    const state = stateOf(this.req);
+    answer(state.destroy(), callback ?? state.failResponse);
     return this;
   }
 
   touch() {
-    noteHandshakeCookie(visitOf(this.req));
+    recordHandshakeCookie(stateOf(this.req));
     return super.touch();
   }
 }
@@ -87,11 +87,11 @@ const ACCESSORS = {
     configurable: true,
     enumerable: true,
     get() {
-      const visit = visitOf(this);
-      return visit.ids.assigned ? visit.ids.assigned.id : visit.id;
+      const state = stateOf(this);
+      return state.ids.assigned ? state.ids.assigned.id : state.id;
     },
     set(id) {
-      visitOf(this).ids.assigned = { id };
+      stateOf(this).ids.assigned = { id };
     },
   },
   // Intercept Passport's session manager to detect logins. Passport emits no login event, and a
@@ -104,10 +104,10 @@ const ACCESSORS = {
       if (!manager || !this.session) return manager;
       const logIn = (/** @type {any[]} */ ...args) => {
         const callback = args.pop();
-        answer(visitOf(this).login((done) => manager.logIn(...args, done)), callback);
+        answer(stateOf(this).login((done) => manager.logIn(...args, done)), callback);
       };
       const logOut = (/** @type {any[]} */ ...args) => {
-        visitOf(this).announceLogout();
+        stateOf(this).announceLogout();
         manager.logOut(...args);
       };
       return Object.assign(Object.create(manager), { logIn, logOut });
@@ -118,11 +118,11 @@ const ACCESSORS = {
   },
 };
 
-/** @param {any} req @param {Visit} visit */
-function attachVisit(req, visit) {
-  if (!visitOf(req) && req._sessionManager) req[MANAGER] = req._sessionManager;
+/** @param {any} req @param {RequestState} state */
+function attachState(req, state) {
+  if (!stateOf(req) && req._sessionManager) req[MANAGER] = req._sessionManager;
   Object.defineProperties(req, ACCESSORS);
-  req[VISIT] = visit;
+  req[STATE] = state;
 }
 
-module.exports = { attachSession, attachVisit, coreOf, resetSession, setCore, visitOf };
+module.exports = { attachSession, attachState, coreOf, resetSession, setCore, stateOf };

@@ -6,7 +6,7 @@ const { setTimeout } = require('../clock');
 const { isPageHeader } = require('../headers');
 const { sendEnd, sendHeaders } = require('./cookie');
 
-/** @import { Visit } from './visit' */
+/** @import { RequestState } from './request-state' */
 
 const CLOSE_AFTER_MS = 5000;
 
@@ -37,8 +37,10 @@ function override(object, values) {
   const names = Object.keys(values);
   const own = names.map((name) => Object.getOwnPropertyDescriptor(object, name));
   Object.defineProperties(object, Object.getOwnPropertyDescriptors(values));
-  return () => names.forEach((name, at) => (
-    own[at] ? Object.defineProperty(object, name, own[at]) : delete object[name]));
+  return () => names.forEach((name, at) => {
+    if (own[at]) Object.defineProperty(object, name, own[at]);
+    else delete object[name];
+  });
 }
 
 /**
@@ -66,8 +68,9 @@ function postponeClose(res) {
 function seal(res) {
   const { statusCode, statusMessage } = res;
   // Only HTTP/2 responses have `res.stream`.
-  const holdsHeaders = !res.headersSent && !res.stream && res.socket?.destroy;
-  const overrides = [override(res, SEALED), ...(holdsHeaders ? [postponeClose(res)] : [])];
+  const delaysHeaders = !res.headersSent && !res.stream && res.socket?.destroy;
+  const overrides = [override(res, SEALED)];
+  if (delaysHeaders) overrides.push(postponeClose(res));
   return () => {
     for (const undo of overrides) undo();
     Object.assign(res, { statusCode, statusMessage });
@@ -100,30 +103,37 @@ function responseOf(req) {
  */
 const canSetCookie = (req, res = req.stream) => Boolean(res) && !res.headersSent;
 
-/** @param {any} req @param {any} res @param {Visit} visit */
-function saveBeforeSending(req, res, visit) {
+/** @param {any} req @param {any} res @param {RequestState} state */
+function saveBeforeSending(req, res, state) {
   const { end, writeHead } = res;
   /** @type {'open' | 'waiting' | 'failed' | 'ended'} */
-  let state = 'open';
+  let phase = 'open';
   res.writeHead = (/** @type {unknown[]} */ ...args) => (
-    sendHeaders(visit, args.length > 1, () => writeHead.apply(res, args)));
+    sendHeaders(state, args, () => writeHead.apply(res, args)));
   res.end = (/** @type {unknown[]} */ ...args) => {
-    if (state === 'waiting') return res;
-    if (state === 'ended') return end.apply(res, args);
-    const saving = visit.finish();
+    if (phase === 'waiting') return res;
+    if (phase === 'ended') return end.apply(res, args);
+    const saving = state.finish();
     const send = () => {
-      state = 'ended';
-      return sendEnd(visit, Boolean(saving), () => end.apply(res, args));
+      phase = 'ended';
+      return sendEnd(state, { hasSaved: Boolean(saving) }, () => end.apply(res, args));
     };
     if (!saving) return send();
-    const isErrorPage = state === 'failed';
+    const isErrorPage = phase === 'failed';
     const { next } = req;
-    state = 'waiting';
-    saving.finally(seal(res))
-      .then(send, (error) => (isErrorPage ? send() : Promise.reject(error)))
+    phase = 'waiting';
+    // An error page is sent even if its own save fails. It carries the cookie that the failed call
+    // has left, such as both ids after a lost reply.
+    const sendIfErrorPage = (/** @type {unknown} */ error) => {
+      if (!isErrorPage) throw error;
+      return send();
+    };
+    const unseal = seal(res);
+    saving.finally(unseal)
+      .then(send, sendIfErrorPage)
       .catch((error) => {
-        if (state === 'ended') res.destroy(); // express-session does not end a response twice.
-        else state = 'failed';
+        if (phase === 'ended') res.destroy(); // express-session does not end a response twice.
+        else phase = 'failed';
         replaceWithError(res, error, next);
       });
     return res;

@@ -38,7 +38,9 @@ function signatureFrom(middleware, store, req) {
   let line = '';
   const res = {
     getHeader() {},
-    setHeader: (/** @type {string} */ _, /** @type {unknown} */ value) => (line = String(value)),
+    setHeader(/** @type {string} */ _, /** @type {unknown} */ value) {
+      line = String(value);
+    },
     writeHead(/** @type {number} */ status) {
       return status;
     },

@@ -11,7 +11,10 @@ class Steps {
 
   /** @template T @param {() => Promise<T>} step */
   add(step) {
-    const result = (this.pending ? this.pending.then(step) : step()).finally(() => {
+    let running;
+    if (this.pending) running = this.pending.then(step);
+    else running = step();
+    const result = running.finally(() => {
       if (this.pending === pending) this.pending = undefined;
     });
     /** @type {Promise<unknown>} */
@@ -31,8 +34,9 @@ class Steps {
    */
   finish(last) {
     if (!last && !this.pending && !this.#unreported) return undefined;
+    let done = last;
     // Wait one turn of the event loop, so that errors from earlier steps arrive.
-    const done = last ?? this.pending?.then(() => promisify(setImmediate)());
+    if (!done) done = this.pending?.then(() => promisify(setImmediate)());
     return Promise.resolve(done).finally(() => {
       const error = this.#unreported;
       this.#unreported = undefined;

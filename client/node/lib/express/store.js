@@ -2,29 +2,28 @@
 'use strict';
 const expressSession = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
+const { addOlderNames } = require('../compat/older-names');
 const { beginLogin, currentScope, runningScope, scopeOf } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
-const { updateAll } = require('../core/update');
-const { hideFalseUser, passportId, userFinder } = require('../core/users');
-const { takeOver } = require('../core/writes');
+const { updateAll } = require('../core/update-all');
+const { passportId, userFinder } = require('../core/users');
 const { REQUEST_OPTIONS, deviceCheck } = require('../device');
-const { isOwnId } = require('../ids');
 const { CloakroomError, record, text, unless } = require('../link');
-const { addOlderNames } = require('../older-names');
 const { Sockets } = require('../sockets/sockets');
 const { stopOnClose } = require('../sockets/watcher');
 const { warnIfOld } = require('../versions');
 const {
   RESERVED_KEYS, defaultMeta, isExpired, secondsOf, snapshot, withExpiry,
 } = require('./data');
-const { HeldIds } = require('./held-ids');
 const { showingRequests } = require('./middleware');
 const { OldKeys } = require('./old-keys');
-const { coreOf, setCore, visitOf } = require('./request');
+const { Reader } = require('./reader');
+const { coreOf, setCore, stateOf } = require('./request');
+const { RequestState } = require('./request-state');
+const { write } = require('./save');
 const { Secret } = require('./secret');
+const { SocketSessions } = require('./socket-sessions');
 const { forSockets } = require('./sockets');
-const { Visit } = require('./visit');
-const { write } = require('./write');
 
 /** @import * as api from '../../index' */
 /** @import { Callback } from '../answer' */
@@ -44,14 +43,24 @@ const { write } = require('./write');
  * @property {Opening} [opening] the request details for the upcoming `get`
  * @property {import('./presented').PresentedTokens} [presented] checks session ids found in
  *   requests, if `bindToDevice` is on
- * @property {WeakMap<object, import('../device').Device>} devices each request's device binding
+ * @property {WeakMap<object, import('../device-state').Device>} devices by request
  */
+
+/**
+ * With `unset: 'destroy'`, express-session would mistake a failed read for a logout. Without an id,
+ * it destroys nothing.
+ * @param {any} req @param {string} sid
+ */
+function forgetUnreadId(req, sid) {
+  if (req && !req.session && req.sessionID === sid) req.sessionID = undefined;
+}
 
 class CloakroomStore extends expressSession.Store {
   #options;
   #sessions;
   #sockets;
-  #held = new HeldIds();
+  #reader;
+  #socketSessions = new SocketSessions();
   /** @type {OldKeys | undefined} */
   #oldKeys;
   /** @type {Site} */
@@ -61,7 +70,7 @@ class CloakroomStore extends expressSession.Store {
    * next. Of the two, only `generate` receives the request.
    * @type {import('../core/session').Session | undefined}
    */
-  #missed;
+  #notFound;
   #isMakingMiddleware = false;
 
   /** @param {api.StoreOptions} options */
@@ -86,18 +95,19 @@ class CloakroomStore extends expressSession.Store {
         throw new Error('the store is not in use: pass it to express-session as `store`');
       },
     };
+    this.#reader = new Reader(this.#site, this.#sessions, this.#socketSessions, this.#oldKeys);
   }
 
   /** @param {any} req */
-  #findVisit(req) {
-    return visitOf(req)?.site === this.#site ? visitOf(req) : undefined;
+  #findState(req) {
+    return stateOf(req)?.site === this.#site ? stateOf(req) : undefined;
   }
 
   /** @param {any} req */
-  #visit(req) {
-    const visit = this.#findVisit(req);
-    if (!visit) throw new TypeError('the request has no session of this store');
-    return visit;
+  #requireState(req) {
+    const state = this.#findState(req);
+    if (!state) throw new TypeError('the request has no session of this store');
+    return state;
   }
 
   /** @type {api.CloakroomStore['middleware']} */
@@ -127,32 +137,36 @@ class CloakroomStore extends expressSession.Store {
 
   get generate() {
     return (/** @type {any} */ req) => {
-      const visit = this.#findVisit(req);
-      if (visit) return void visit.regenerate().catch(visit.failResponse);
-      const core = this.#missed ?? this.#sessions.blank();
-      this.#missed = undefined;
-      new Visit(this.#site, req, core).begin();
+      const state = this.#findState(req);
+      if (state) {
+        state.regenerate().catch(state.failResponse);
+        return;
+      }
+      const core = this.#notFound ?? this.#sessions.blank();
+      this.#notFound = undefined;
+      new RequestState(this.#site, req, core).begin();
     };
   }
 
   /** @param {any} req @param {Callback} [callback] */
   regenerate(req, callback) {
-    const visit = this.#findVisit(req);
-    if (visit) answer(visit.regenerate(), callback ?? visit.failResponse);
+    const state = this.#findState(req);
+    if (state) answer(state.regenerate(), callback ?? state.failResponse);
     else super.regenerate(req, callback);
   }
 
   /** @param {any} req @param {any} data */
   createSession(req, data) {
-    const known = this.#findVisit(req);
+    const known = this.#findState(req);
     const core = coreOf(data) ?? known?.core;
     if (!core) return super.createSession(req, data);
     const { expires, originalMaxAge } = data.cookie;
     data.cookie = new expressSession.Cookie(data.cookie);
     if (typeof expires === 'string') data.cookie.expires = new Date(expires);
     data.cookie.originalMaxAge = originalMaxAge;
-    const session = (known ?? new Visit(this.#site, req, core)).load(core, data);
-    if (core.isHeld) this.#held.add(req, core);
+    const state = known ?? new RequestState(this.#site, req, core);
+    const session = state.load(core, data);
+    if (core.hasSocketAccess) this.#socketSessions.add(req, core);
     return session;
   }
 
@@ -160,89 +174,57 @@ class CloakroomStore extends expressSession.Store {
   get(sid, callback) {
     const purpose = this.#site.purpose ?? (callback ? 'unknown' : undefined);
     /** @type {import('../core/session').Session | undefined} */
-    let missed;
+    let notFound;
     const { opening } = this.#site;
-    // The request is reading its own session if the middleware or `session.reload` called `get`.
-    const isOwn = opening || purpose === 'page' || purpose === 'reload' || purpose === 'outdated';
-    const found = isOwn ? this.#open(sid, purpose, opening) : this.#openById(sid, purpose);
-    const reading = found.then((core) => {
-      if (!core.id && (opening || !core.isRefused)) missed = core;
-      return core.id ? setCore(withExpiry(core.data), core) : null;
+    const reading = this.#open(sid, purpose, opening).then((core) => {
+      if (core.id) return setCore(withExpiry(core.data), core);
+      if (opening || !core.isRefused) notFound = core;
+      return null;
     });
     return answer(reading, callback && ((error, data) => {
-      const req = error && (opening?.req ?? currentScope()?.req);
-      // With `unset: 'destroy'`, express-session would mistake a failed read for a logout.
-      if (req && !req.session && req.sessionID === sid) req.sessionID = undefined;
-      this.#missed = missed;
+      if (error) forgetUnreadId(opening?.req ?? currentScope()?.req, sid);
+      this.#notFound = notFound;
       try {
         callback(error, data);
       } finally {
-        if (purpose === 'unknown' && this.#missed && !this.#held.get(sid)) {
-          this.#missed.reportReuse().catch(() => {});
+        // If `generate` has not taken the result, the application has called `get` itself.
+        if (purpose === 'unknown' && this.#notFound && !this.#socketSessions.get(sid)) {
+          this.#notFound.reportReuse().catch(() => {});
         }
-        this.#missed = undefined;
+        this.#notFound = undefined;
       }
     }));
   }
 
-  /**
-   * Opens a session by id, with a device check if the id may have come from the request.
-   * @param {string} id @param {Purpose} [purpose]
-   */
-  #openById(id, purpose) {
-    const { presented } = this.#site;
-    return presented ? presented.open(this.#sessions, id, (check) => (
-      this.#open(id, purpose, { check }))) : this.#open(id, purpose);
-  }
-
   /** @param {string} id @param {Purpose} [purpose] @param {Opening} [opening] */
-  async #open(id, purpose = this.#held.get(id) ? 'unknown' : 'page', opening = {}) {
-    const { check, device, guestId, isBearer } = opening;
-    const ownId = opening.hasNoId ? '' : id;
-    let core = await this.#sessions.open(ownId, purpose, check);
-    if (isBearer && core.isRefused) return this.#sessions.blank();
-    // An id from `genid` may be easy to guess, so it needs its signature to migrate.
-    const mayBeOld = ownId && !isBearer && !isOwnId(id);
-    if (!core.id && !core.replaced && !core.isRefused && this.#oldKeys && mayBeOld) {
-      core = await this.#takeOver(id, this.#oldKeys, check);
-    }
-    if (device && !core.id) core = await device.choose(core, guestId, purpose);
-    if (core.id) hideFalseUser(core, this.#site.userOf);
-    return core;
-  }
-
-  /** @param {string} id @param {OldKeys} oldKeys @param {Opening['check']} check */
-  async #takeOver(id, oldKeys, check) {
-    const convert = (/** @type {any} */ old) => (
-      { data: snapshot(old), user: this.#site.userOf(old) });
-    const hadKey = await oldKeys.move(id, convert, async ({ data, user }) => {
-      const moving = Object.assign(this.#sessions.blank(), { data });
-      if (!isExpired(data)) await takeOver(moving, user, id, oldKeys.since);
-    });
-    // Reread the session even if it had no connect-redis key: another worker may have migrated it.
-    const core = await this.#sessions.open(id, 'page', check);
-    if (core.id) core.lacksMeta = hadKey;
-    else if (hadKey) await oldKeys.delete(id);
-    return core;
+  #open(id, purpose, opening) {
+    // The request is reading its own session if the middleware or `session.reload` called `get`.
+    const isOwn = opening || purpose === 'page' || purpose === 'reload' || purpose === 'outdated';
+    if (isOwn) return this.#reader.open(id, purpose, opening);
+    return this.#reader.openById(id, purpose);
   }
 
   /** @param {string} sid @param {any} session @param {Callback} [callback] */
   set(sid, session, callback) {
     const { ending } = this.#site;
     if (ending?.isSaved && ending.req.session === session) return callback?.();
-    const visit = this.#findVisit(session.req);
-    const isCurrent = visit && session === session.req.session && sid === visit.idToSave(session);
-    return answer(isCurrent ? visit.save() : this.#setById(sid, session), callback);
+    const state = this.#findState(session.req);
+    if (state && session === session.req.session) {
+      const ownId = state.idToSave(session);
+      if (sid === ownId) return answer(state.save(), callback);
+    }
+    return answer(this.#setById(sid, session), callback);
   }
 
   /** @param {string} sid @param {any} session */
   async #setById(sid, session) {
     const data = snapshot(session);
     const loaded = coreOf(session);
-    if (!loaded && this.#findVisit(session.req) && session.id === sid) {
+    if (!loaded && this.#findState(session.req) && session.id === sid) {
       throw new CloakroomError('NOSESSION the session was destroyed or regenerated');
     }
-    const core = loaded?.id === sid ? loaded : await this.#openById(sid);
+    let core = loaded;
+    if (core?.id !== sid) core = await this.#reader.openById(sid);
     if (!core.id && (core.isRefused || core.replaced)) {
       throw new CloakroomError('NOSESSION no such session');
     }
@@ -260,25 +242,47 @@ class CloakroomStore extends expressSession.Store {
 
   /** @param {string} sid @param {import('../core/fields').Data} data */
   async #touchById(sid, data) {
-    const isRefused = this.#site.presented && (await this.#openById(sid, 'socket')).isRefused;
-    if (isRefused) return;
-    await (this.#held.get(sid)?.touch(data) ?? this.#sessions.touch(sid, data));
+    if (this.#site.presented) {
+      const { isRefused } = await this.#reader.openById(sid, 'socket');
+      if (isRefused) return;
+    }
+    const ofSocket = this.#socketSessions.get(sid);
+    if (ofSocket) await ofSocket.touch(data);
+    else await this.#sessions.touch(sid, data);
   }
 
   /** @param {string} sid @param {Callback} [callback] */
   destroy(sid, callback) {
     const req = this.#site.ending?.req;
-    const unset = req && !req.session ? this.#findVisit(req) : undefined;
-    unset?.device?.deleteCookie();
-    unset?.device?.endGuest();
-    const destroying = unset?.core.isRefused || unset?.core.id === sid ? unset.destroy()
-      : this.#held.get(sid)?.end() ?? this.#sessions.destroy(sid);
-    // With `unset: 'destroy'`, express-session writes the response before the logout completes.
-    // Cork the socket until `res.end`, so that a failed logout cannot look like a success.
-    const socket = unset && req.httpVersionMajor === 1 ? req.socket : undefined;
+    const unset = req && !req.session ? this.#findState(req) : undefined;
+    if (unset) return answer(this.#destroyUnset(unset, sid), callback);
+    return answer(this.#destroyById(sid), callback);
+  }
+
+  /** @param {string} sid */
+  #destroyById(sid) {
+    const ofSocket = this.#socketSessions.get(sid);
+    if (ofSocket) return ofSocket.end();
+    return this.#sessions.destroy(sid);
+  }
+
+  /**
+   * Logs out a request that has unset `req.session`, under the option `unset: 'destroy'`.
+   * @param {RequestState} state @param {string} sid
+   */
+  #destroyUnset(state, sid) {
+    const { core, device, req } = state;
+    device?.deleteCookie();
+    device?.endGuest();
+    let destroying;
+    if (core.isRefused || core.id === sid) destroying = state.destroy();
+    else destroying = this.#destroyById(sid);
+    // express-session writes the response before the logout completes. Cork the socket until
+    // `res.end`, so that a failed logout cannot look like a success.
+    const socket = req.httpVersionMajor === 1 ? req.socket : undefined;
     socket?.cork();
     destroying.catch(() => socket?.destroy());
-    return answer(destroying, callback);
+    return destroying;
   }
 
   /** @param {Callback} [callback] */
@@ -294,7 +298,7 @@ class CloakroomStore extends expressSession.Store {
 
   /** @type {api.CloakroomStore['increment']} */
   async increment(req, key, by = 1) {
-    return this.#visit(req).increment(key, by);
+    return this.#requireState(req).increment(key, by);
   }
 
   /** @type {api.CloakroomStore['beginLogin']} */
@@ -304,45 +308,48 @@ class CloakroomStore extends expressSession.Store {
 
   /** @type {api.CloakroomStore['reauth']} */
   async reauth(req) {
-    return this.#visit(req).reauth();
+    return this.#requireState(req).reauth();
   }
 
   /** @param {any} who
    * @returns {Promise<{user: string, core?: import('../core/session').Session}>} */
   async #identify(who) {
     if (typeof who !== 'object') return { user: text(who) };
-    const visit = this.#visit(who);
-    await visit.saveUser();
-    const { core } = visit;
+    const state = this.#requireState(who);
+    await state.saveUser();
+    const { core } = state;
     // After `req.session.destroy()`, the request still identifies its former user.
-    return who.session ? { user: core.user, core } : { user: visit.lastUser };
+    return who.session ? { user: core.user, core } : { user: state.lastUser };
   }
 
   /** @type {api.CloakroomStore['devices']} */
   async devices(who) {
     const { user, core } = await this.#identify(who);
-    return core ? core.devices() : this.#sessions.devices(user);
+    if (core) return core.devices();
+    return this.#sessions.devices(user);
   }
 
   /** @type {api.CloakroomStore['endDevice']} */
   async endDevice(who, handle) {
-    return this.#sessions.endDevice((await this.#identify(who)).user, handle);
+    const { user } = await this.#identify(who);
+    return this.#sessions.endDevice(user, handle);
   }
 
   /** @type {api.CloakroomStore['endOtherDevices']} */
   async endOtherDevices(req) {
     const { core } = await this.#identify(req);
-    return core ? core.endOtherDevices() : this.endAllDevices(req);
+    if (core) return core.endOtherDevices();
+    return this.endAllDevices(req);
   }
 
   /** @type {api.CloakroomStore['endAllDevices']} */
   async endAllDevices(who) {
     const { user, core } = await this.#identify(who);
-    const count = await this.#sessions.endAll(user, undefined, this.#findVisit(who)?.scope);
+    const count = await this.#sessions.endAll(user, undefined, this.#findState(who)?.scope);
     if (user && core) {
-      const visit = this.#visit(who);
-      core.hasLeft ||= count > 0;
-      await visit.destroy().finally(() => visit.clear());
+      const state = this.#requireState(who);
+      if (count > 0) core.hasEndedOwnSession = true;
+      await state.destroy().finally(() => state.clear());
     }
     return count;
   }
@@ -352,27 +359,28 @@ class CloakroomStore extends expressSession.Store {
     const { user } = await this.#identify(who);
     const format = { userOf: this.#site.userOf, reserved: RESERVED_KEYS };
     const { count, changes } = await updateAll(this.#sessions, format, user, set, remove);
-    const caller = this.#findVisit(typeof who === 'object' ? who : runningScope()?.req);
-    await caller?.adopt(user, changes);
+    const caller = this.#findState(typeof who === 'object' ? who : runningScope()?.req);
+    await caller?.applyOwnUpdate(user, changes);
     return count;
   }
 
   /** @type {api.CloakroomStore['whyEnded']} */
   async whyEnded(req) {
-    return this.#sessions.why(this.#findVisit(req)?.ownId);
+    return this.#sessions.why(this.#findState(req)?.ownId);
   }
 
   /** @type {api.CloakroomStore['endedDevices']} */
   async endedDevices(who) {
-    return this.#sessions.ended((await this.#identify(who)).user);
+    const { user } = await this.#identify(who);
+    return this.#sessions.ended(user);
   }
 
   /** @type {api.CloakroomStore['watch']} */
   async watch(req, onEnd) {
-    const visit = this.#visit(req);
-    await visit.saveUser();
-    const watching = this.#sockets.watcher.watch(visit.core, onEnd);
-    if (visit.core.isHeld) this.#held.add(req, visit.core);
+    const state = this.#requireState(req);
+    await state.saveUser();
+    const watching = this.#sockets.watcher.watch(state.core, onEnd);
+    if (state.core.hasSocketAccess) this.#socketSessions.add(req, state.core);
     // Keep watching after a Socket.IO polling response ends, because the socket outlives it.
     const { res, _query: isSocketIo } = /** @type {any} */ (req);
     if (!res?.once || isSocketIo) return watching;
@@ -384,7 +392,7 @@ class CloakroomStore extends expressSession.Store {
   /** @type {api.CloakroomStore['closeWith']} */
   closeWith(socket, req = /** @type {any} */ (socket)?.request) {
     if (!req) throw new TypeError('closeWith needs the request of a ws socket');
-    return this.#sockets.closeWith(socket, this.#findVisit(req)?.core);
+    return this.#sockets.closeWith(socket, this.#findState(req)?.core);
   }
 
   /** @type {api.CloakroomStore['forSockets']} */

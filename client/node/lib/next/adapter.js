@@ -7,9 +7,10 @@ const { lazyClient } = require('../clients');
 const { exchangesFor } = require('../explicit/exchange');
 const { responseFor } = require('../explicit/fetch');
 const { unless } = require('../link');
+const { singleton } = require('../singleton');
 const { requireNext } = require('../versions');
 const { trackResponses } = require('./responses');
-const { Visit } = require('./visit');
+const { RequestState } = require('./request-state');
 
 /** @import * as api from '../../next' */
 
@@ -22,10 +23,10 @@ if (!IS_DEVELOPMENT) checkNext();
  * Next.js bundles this package separately for proxy.ts, pages and routes, and loads it again at
  * each hot reload. All copies use the classes of the first, so that they can share a session.
  * @type {{exchangesFor: typeof exchangesFor, responseOf: ReturnType<typeof trackResponses>,
- *   visits: Record<string, WeakMap<object, Visit>>}}
+ *   states: Record<string, WeakMap<object, RequestState>>}}
  */
-const shared = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session/next')]
-  ??= { exchangesFor, responseOf: trackResponses(), visits: {} };
+const shared = singleton(globalThis, 'cloakroom-session/next', () => (
+  { exchangesFor, responseOf: trackResponses(), states: {} }));
 
 // The Next.js build fills in these variables from next.config.
 const BASE_PATH = process.env.__NEXT_ROUTER_BASEPATH ?? '';
@@ -64,24 +65,27 @@ function cloakroom({ client, ...options }, next = requestApi) {
   const exchanges = shared.exchangesFor({
     ...options, client: lazyClient(client, options.namespace),
   });
-  const visits = shared.visits[JSON.stringify(options)] ??= new WeakMap();
+  const key = JSON.stringify(options);
+  shared.states[key] ??= new WeakMap();
+  const states = shared.states[key];
 
   async function currentRequest() {
     if (IS_DEVELOPMENT) checkNext();
     // Reading the headers makes Next.js stop prerendering, and throw in a shared cache function.
     const [headers, jar] = await Promise.all([next.headers(), next.cookies(), io()]);
     const res = shared.responseOf(headers);
-    const visit = visits.get(res ?? headers) ?? new Visit(exchanges, res);
+    const state = states.get(res ?? headers) ?? new RequestState(exchanges, res);
     // Also key the request's state by its headers, because Next.js's `after()` has no response.
-    visits.set(res ?? headers, visit).set(headers, visit);
-    return { visit, jar, res, open: () => visit.open(headers, jar, httpOf({ headers })) };
+    states.set(res ?? headers, state).set(headers, state);
+    return { state, jar, res, open: () => state.open(headers, jar, httpOf({ headers })) };
   }
 
   /** @type {api.Adapter['getSession']} */
   async function getSession() {
-    const { visit, open } = await currentRequest();
-    visit.isUsed = true;
-    const { user, data, wrongDevice } = (await open()).session;
+    const { state, open } = await currentRequest();
+    state.isUsed = true;
+    const { session } = await open();
+    const { user, data, wrongDevice } = session;
     const json = JSON.stringify({ user, data, wrongDevice });
     return JSON.parse(json, (_, value) => Object.freeze(value));
   }
@@ -91,13 +95,14 @@ function cloakroom({ client, ...options }, next = requestApi) {
     if (typeof action !== 'function') {
       throw new TypeError('withSession needs a function of the session');
     }
-    const { visit, jar, open } = await currentRequest();
-    visit.isUsed = true;
-    const { session, run } = await open();
-    return visit.change(jar, async () => {
+    const { state, jar, open } = await currentRequest();
+    state.isUsed = true;
+    const exchange = await open();
+    const { session } = exchange;
+    return state.change(jar, async () => {
       let result;
       try {
-        result = await run(() => action(session));
+        result = await exchange.run(() => action(session));
       } catch (thrown) {
         if (responseFor(thrown)) await save(session);
         else if (session.id) await save(session).catch(() => {});
@@ -116,20 +121,21 @@ function cloakroom({ client, ...options }, next = requestApi) {
     return async (request, event) => {
       const answer = await exchanges.binding?.answer(httpOf(request));
       if (answer) return new Response(answer.body, answer);
-      const { visit, res, open } = await currentRequest();
-      visit.isInProxy = true;
+      const { state, res, open } = await currentRequest();
+      state.isInProxy = true;
       try {
         // Open the session here, so that static pages also extend the cookie. A read error is only
         // reported to code that uses the session.
         if (request.method === 'GET' && !res?.req.headers['next-router-prefetch']) {
           await open().catch(() => {});
         }
-        const given = await handler(request, event) ?? NextResponse.next();
+        const returned = await handler(request, event);
+        const given = returned ?? NextResponse.next();
         const response = new NextResponse(given.body, given);
-        visit.addTo(response);
+        state.addTo(response);
         return response;
       } finally {
-        visit.isInProxy = false;
+        state.isInProxy = false;
       }
     };
   }

@@ -16,7 +16,8 @@ function trackResponses() {
   /** @type {Map<string | null, ServerResponse>} */
   const responses = new Map();
   const track = (/** @type {ServerResponse} */ res) => {
-    const key = res.req.headers[KEY_HEADER] = randomUUID();
+    const key = randomUUID();
+    res.req.headers[KEY_HEADER] = key;
     responses.set(key, res);
     // Watch the socket too, because a pipelined request's response may never close.
     const stops = [res, res.req.socket].map((emitter) => onClose(emitter, () => {
@@ -32,22 +33,23 @@ function trackResponses() {
   return (headers) => responses.get(headers.get(KEY_HEADER));
 }
 
-/** Runs `task` when the headers are about to be sent, and holds the output until it is done.
+/** Runs `task` when the headers are about to be sent, and delays the output until it is done.
  * @param {any} res @param {() => Promise<unknown>} task an async function that must not reject */
 function beforeHeaders(res, task) {
-  /** @type {(() => void)[] | undefined} */
-  let held = [];
+  /** @type {(() => void)[]} */
+  const delayed = [];
+  let isReleased = false;
   const release = () => {
-    const calls = held ?? [];
-    held = undefined;
+    isReleased = true;
     delete res.headersSent;
-    for (const call of calls) call();
+    for (const call of delayed.splice(0)) call();
   };
   for (const name of ['flushHeaders', 'write', 'flush', 'end'].filter((each) => res[each])) {
     const send = res[name].bind(res);
     res[name] = (/** @type {unknown[]} */ ...args) => {
-      if (!held) return send(...args);
-      if (held.push(() => send(...args)) === 1) {
+      if (isReleased) return send(...args);
+      delayed.push(() => send(...args));
+      if (delayed.length === 1) {
         task().then(release).catch((error) => res.destroy(error));
         Object.defineProperty(res, 'headersSent', { value: true, configurable: true });
       }

@@ -54,7 +54,9 @@ class SideConnection {
     this.close();
     if (!isOpen(this.#client)) throw new Error('the client is closed');
     const attempt = this.#current;
-    const copy = attempt.copy = (await duplicate(this.#client)).on('error', () => {});
+    const copy = await duplicate(this.#client);
+    copy.on('error', () => {});
+    attempt.copy = copy;
     try {
       await copy.connect();
       if (attempt !== this.#current) throw new Error('the connection has closed');

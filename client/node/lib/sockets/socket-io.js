@@ -15,20 +15,24 @@ const { stopOnClose } = require('./watcher');
 function close(conn, sockets, reason) {
   for (const socket of sockets) socket.emit('session:close', reason);
   // A Socket.IO client reconnects if its transport closes, but not after `disconnect`.
-  if (reason === 'ended') sockets[0]?.disconnect(true);
+  if (reason === 'ended') sockets[0]?.disconnect(/* close */ true);
   conn.close();
 }
 
-/** Delays the events to a client. @param {any} client
- * @returns {(isConfirmed: boolean) => void} a function that sends or drops the delayed events */
-function holdEvents(client) {
+/** Delays the events to a client, until the caller sends or drops them. @param {any} client */
+function delayEvents(client) {
   const { writeToEngine } = client;
   /** @type {unknown[][]} */
-  const held = [];
-  client.writeToEngine = (/** @type {unknown[]} */ ...args) => held.push(args);
-  return (isConfirmed) => {
-    client.writeToEngine = writeToEngine;
-    if (isConfirmed) for (const args of held) writeToEngine.apply(client, args);
+  const delayed = [];
+  client.writeToEngine = (/** @type {unknown[]} */ ...args) => delayed.push(args);
+  return {
+    drop() {
+      client.writeToEngine = writeToEngine;
+    },
+    send() {
+      client.writeToEngine = writeToEngine;
+      for (const args of delayed) writeToEngine.apply(client, args);
+    },
   };
 }
 
@@ -86,13 +90,16 @@ class SocketIo {
         close(conn, [socket], session.awaitsCookie ? 'reauth' : 'ended');
       }
     }
-    const connection = this.#connections.get(conn) ?? this.#watch(socket, session);
+    let connection = this.#connections.get(conn);
+    if (!connection) connection = this.#watch(socket, session);
     const { sockets, watching } = connection;
     sockets.add(socket);
     socket.once('disconnect', () => sockets.delete(socket));
     // A client can join long after its handshake, so events wait until the session is confirmed.
     socket.use((/** @type {unknown} */ _, /** @type {() => void} */ next) => {
-      watching.then((watch) => watch.reason || nextTick(next));
+      watching.then((watch) => {
+        if (!watch.reason) nextTick(next);
+      });
     });
     return watching;
   }
@@ -105,10 +112,14 @@ class SocketIo {
       (login) => Object.assign(connection, { login }));
     const connection = { sockets, watching, user: session?.user };
     this.#connections.set(conn, connection);
-    const release = holdEvents(socket.client);
+    const events = delayEvents(socket.client);
     watching.then(({ reason }) => {
-      release(!reason);
-      if (reason) close(conn, [...sockets], reason);
+      if (reason) {
+        events.drop();
+        close(conn, [...sockets], reason);
+      } else {
+        events.send();
+      }
     });
     stopOnClose(watching, conn, conn.readyState === 'closed');
     return connection;
@@ -132,10 +143,13 @@ class SocketIo {
       const state = await restore();
       const { cloakroomUser, cloakroomLogin: login } = state?.data ?? {};
       if (!cloakroomUser) return state;
-      if (!login || !await this.#watcher.confirms(login)) return null;
+      if (!login) return null;
+      const isLoggedIn = await this.#watcher.confirms(login);
+      if (!isLoggedIn) return null;
       // Fetch the recovery state again, to include events sent during the session check. Fall back
       // to the first result, because some Socket.IO adapters return the state only once.
-      return await restore().catch(() => {}) ?? state;
+      const latest = await restore().catch(() => {});
+      return latest ?? state;
     };
   }
 }

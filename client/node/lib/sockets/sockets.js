@@ -48,10 +48,13 @@ class Sockets {
     });
     if (raw.once) return stopOnClose(watching, raw, raw.readyState > CLOSING);
     // Bun's sockets have no events.
-    const timer = setInterval(() => raw.readyState >= CLOSING && watching.then((watch) => {
+    const timer = setInterval(async () => {
+      const isClosing = raw.readyState >= CLOSING;
+      if (!isClosing) return;
+      const watch = await watching;
       clearInterval(timer);
       watch.stop();
-    }), POLL_STATE_MS).unref();
+    }, POLL_STATE_MS).unref();
     return watching;
   }
 }
@@ -60,8 +63,10 @@ class Sockets {
 function closeWebSocket(socket, code, reason) {
   const { emit } = socket;
   if (emit) {
-    socket.emit = (/** @type {any[]} */ ...args) => (
-      args[0] !== 'message' && emit.apply(socket, args));
+    socket.emit = (/** @type {any[]} */ ...args) => {
+      if (args[0] === 'message') return false;
+      return emit.apply(socket, args);
+    };
   }
   socket.close(code, reason);
   if (socket.terminate) setTimeout(() => socket.terminate(), CLOSE_HANDSHAKE_MS).unref();

@@ -42,7 +42,9 @@ class Subscription {
     try {
       if (this.#isSubscribed) {
         await this.#connection.run((client) => sendToNode(client, ['PING']))
-          .catch((error) => isErrorReply(error) || Promise.reject(error));
+          .catch((error) => {
+            if (!isErrorReply(error)) throw error; // Even a refusal proves the connection alive.
+          });
       } else {
         await this.#connection.run((client) => subscribe(client, this.#channel, onMessage));
         this.#isSubscribed = true;

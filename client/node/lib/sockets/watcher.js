@@ -38,7 +38,8 @@ function takeBatch(entries) {
   const batch = [];
   for (const entry of entries) {
     entries.delete(entry);
-    if (batch.push(entry) === PAIRS_MAX) break;
+    batch.push(entry);
+    if (batch.length === PAIRS_MAX) break;
   }
   return batch;
 }
@@ -134,31 +135,20 @@ class Watcher {
    * @param {Login} login
    */
   async confirms({ user, handle, mark }) {
-    const words = ['SESSION.CHECK', this.#options.namespace, 'USERS', 1, user, handle];
-    const marks = await this.#send(user, words).catch(() => []);
+    const args = ['SESSION.CHECK', this.#options.namespace, 'USERS', 1, user, handle];
+    const marks = await this.#send(user, args).catch(() => []);
     return mark > 0 && Number(marks[0]) === mark;
   }
 
   /** @param {Entry} entry @param {Session} session */
   async #open(entry, session) {
-    const { id, sessions } = session;
-    session.isHeld = true;
+    const { id } = session;
+    session.hasSocketAccess = true;
     this.#expectAnswer(entry);
     this.#start();
-    const giveUp = monotonicNow() + OPEN_RETRY_MS;
-    let found;
-    while (entry.onEnd && !found) {
-      try {
-        found = record(await sessions.follow('GET', id, 'NODATA', 'NOTOUCH', 'MARK'));
-      } catch (error) {
-        if (hasCode(error, 'REPLACED')) return this.#end(entry, 'reauth');
-        this.#warnIfRefused(error);
-        if (!hasCode(error, 'ERR', 'NOPERM') && monotonicNow() < giveUp) await sleep(TICK_MS);
-        else this.#end(entry, 'unavailable');
-      }
-    }
+    const found = await this.#readLogin(entry, session);
     // Compare user names after UTF-8 encoding, which replaces lone surrogates.
-    if (!entry.onEnd || found?.user !== Buffer.from(entry.user).toString()) {
+    if (!entry.onEnd || !found || found.user !== Buffer.from(entry.user).toString()) {
       return this.#end(entry, 'ended');
     }
     if (id === session.id) session.stored.handle ??= found.handle;
@@ -166,6 +156,29 @@ class Watcher {
     this.#byHandle.set(entry.handle, (this.#byHandle.get(entry.handle) ?? new Set()).add(entry));
     this.#unanswered.delete(entry);
     this.#prompt(entry); // Check again, because an end event may have arrived before the reply.
+  }
+
+  /**
+   * Reads the handle and the mark of a session, with retries. If that fails, it ends the watch.
+   * @param {Entry} entry @param {Session} session
+   */
+  async #readLogin(entry, { id, sessions }) {
+    const giveUp = monotonicNow() + OPEN_RETRY_MS;
+    while (entry.onEnd) {
+      try {
+        return record(await sessions.follow('GET', id, 'NODATA', 'NOTOUCH', 'MARK'));
+      } catch (error) {
+        if (hasCode(error, 'REPLACED')) {
+          this.#end(entry, 'reauth');
+          break;
+        }
+        this.#warnIfRefused(error);
+        const mayRetry = !hasCode(error, 'ERR', 'NOPERM') && monotonicNow() < giveUp;
+        if (mayRetry) await sleep(TICK_MS);
+        else this.#end(entry, 'unavailable');
+      }
+    }
+    return undefined;
   }
 
   /**
@@ -179,15 +192,15 @@ class Watcher {
       await sleep(Math.min(this.#options.checkEvery, ID_CHECK_MS), undefined, { ref: false });
     }
     // If the whole session has ended, the check reports that reason first.
-    if (entry.onEnd) await this.#check([entry], (words) => this.#send(entry.user, words));
+    if (entry.onEnd) await this.#check([entry], (args) => this.#send(entry.user, args));
     this.#end(entry, 'reauth');
   }
 
   /** @param {Entry} entry */
   async #touch(entry) {
     if (!entry.onEnd) return false;
-    return await this.#check([entry], (words) => this.#send(entry.user, words), 'TOUCH')
-      && Boolean(entry.onEnd);
+    const isAnswered = await this.#check([entry], (args) => this.#send(entry.user, args), 'TOUCH');
+    return isAnswered && Boolean(entry.onEnd);
   }
 
   /** @param {Entry} entry @param {CloseReason} reason */
@@ -211,7 +224,10 @@ class Watcher {
     this.#timers = [
       setInterval(() => this.#probe(), Math.min(probeMs, TIMER_MS_MAX)),
       setInterval(() => this.#tick(), TICK_MS),
-      setInterval(() => (isIdle() ? this.#stop() : this.#checkAll()), this.#options.checkEvery),
+      setInterval(() => {
+        if (isIdle()) this.#stop();
+        else this.#checkAll();
+      }, this.#options.checkEvery),
     ].map((timer) => timer.unref());
     this.#subscription.maintain();
   }
@@ -234,7 +250,8 @@ class Watcher {
   /** Checks one session, so that a frozen store is noticed before the next periodic check. */
   #probe() {
     if (this.#lastProbe.entry && this.#unanswered.has(this.#lastProbe.entry)) {
-      if (++this.#lastProbe.misses === 1) this.#scheduleAll();
+      this.#lastProbe.misses++;
+      if (this.#lastProbe.misses === 1) this.#scheduleAll();
       return;
     }
     const [[entry] = []] = this.#byHandle.values();
@@ -257,11 +274,12 @@ class Watcher {
 
   /** @param {Entry} entry */
   #prompt(entry) {
-    if (this.#prompted.add(entry).size > 1) return;
+    this.#prompted.add(entry);
+    if (this.#prompted.size > 1) return; // The first entry has scheduled the check.
     setImmediate(() => {
       while (this.#prompted.size) {
         const batch = takeBatch(this.#prompted);
-        this.#check(batch, (words) => this.#send(batch[0].user, words));
+        this.#check(batch, (args) => this.#send(batch[0].user, args));
       }
     });
   }
@@ -296,25 +314,25 @@ class Watcher {
     this.#isSweeping = true;
     for (let left = this.#due.size; left > 0 && this.#due.size; left -= PAIRS_MAX) {
       await this.#check(takeBatch(this.#due),
-        (words) => this.#connection.run((client) => sendToNode(client, words)));
+        (args) => this.#connection.run((client) => sendToNode(client, args)));
     }
     this.#isSweeping = false;
   }
 
   /**
    * Checks a batch of sessions with SESSION.CHECK.
-   * @param {Entry[]} batch @param {(words: string[]) => Promise<any>} send
+   * @param {Entry[]} batch @param {(args: string[]) => Promise<any>} send
    * @param {...string} options @returns {Promise<boolean>} whether every session got an answer
    */
   async #check(batch, send, ...options) {
     // With PARTIAL, a shard that is down gives 0 for its users and does not fail the whole batch.
-    const words = ['SESSION.CHECK', this.#options.namespace, ...options, 'PARTIAL',
+    const args = ['SESSION.CHECK', this.#options.namespace, ...options, 'PARTIAL',
       'USERS', String(batch.length)];
-    for (const { user, handle } of batch) words.push(user, handle);
+    for (const { user, handle } of batch) args.push(user, handle);
     /** @type {unknown[] | undefined} */
     let marks;
     try {
-      marks = await send(words);
+      marks = await send(args);
     } catch (error) {
       this.#warnIfRefused(error);
     }

@@ -1,29 +1,30 @@
-// Tracks the session of one request or WebSocket, and turns the application's calls into writes.
+// What the store remembers about one request or WebSocket. It turns the application's calls into
+// writes, and queues them. save.js decides what each write means.
 'use strict';
 const { promisify } = require('node:util');
 const { enterScope, scopeOf } = require('../core/scope');
 const { isEventStream, noCookie } = require('../headers');
-const { hasCode, unless } = require('../link');
-const { isEmpty, secondsOf, snapshot, storable } = require('./data');
+const { hasCode } = require('../link');
+const { hasChanges, isEmpty, snapshot } = require('./data');
 const { Ids } = require('./ids');
-const { attachSession, attachVisit, coreOf, resetSession, setCore } = require('./request');
+const { attachSession, attachState, coreOf, resetSession, setCore } = require('./request');
 const { canSetCookie, responseOf, saveBeforeSending } = require('./response');
+const { Announced, DataSource, renewAsStored, writeForRequest } = require('./save');
 const { isPoll, isSocket, readFor } = require('./sockets');
 const { Steps } = require('./steps');
-const { Announced, Origin, write } = require('./write');
 
 /** @import { Data } from '../core/fields' */
 /** @import { Session } from '../core/session' */
 /** @import { Callback } from '../answer' */
 /** @import { Site } from './store' */
-/** @import { Write } from './write' */
+/** @import { Write } from './save' */
 
-class Visit {
+class RequestState {
   steps = new Steps();
   /** The session data of queued writes. @type {Set<Data>} */
   #queued = new Set();
-  /** Where `req.session` comes from. @type {Write['origin']} */
-  #origin = Origin.STORED;
+  /** Where `req.session` comes from. @type {Write['dataSource']} */
+  #dataSource = DataSource.STORED;
   /** What the application has announced for the next save. @type {Write['event']} */
   #event;
   /** The most recent logged-in user of this request's session. */
@@ -45,20 +46,20 @@ class Visit {
     this.scope = enterScope(scopeOf(req, this.res));
     core.join(this.scope);
     if (core.isRefused) req.wrongDevice = true;
-    attachVisit(req, this);
+    attachState(req, this);
     if (this.res) saveBeforeSending(req, this.res, this);
   }
 
   /** Switches the request to a newly loaded session. @param {Session} core @param {Data} data */
   load(core, data) {
-    const { cookieIds, graceUntil, isHeld, outdatedId, refusedId } = this.core;
-    Object.assign(core, { cookieIds, graceUntil, isHeld, outdatedId });
+    const { cookieIds, graceUntil, hasSocketAccess, outdatedId, refusedId } = this.core;
+    Object.assign(core, { cookieIds, graceUntil, hasSocketAccess, outdatedId });
     core.join(this.scope);
     if (core.id === this.core.id) core.refusedId = refusedId;
     else this.ids.forget();
     this.core = core;
     this.lastUser = core.user || this.lastUser;
-    this.#origin = Origin.STORED;
+    this.#dataSource = DataSource.STORED;
     this.ids.assigned = undefined;
     this.#settleKind();
     return attachSession(this.req, data, core);
@@ -67,7 +68,7 @@ class Visit {
   /** Starts a new session for a request that has none. */
   begin() {
     this.clear();
-    this.#origin = Origin.STORED;
+    this.#dataSource = DataSource.STORED;
     this.ids.begin();
     this.#settleKind();
   }
@@ -80,7 +81,7 @@ class Visit {
     if (isPoll(req) || (this.isSocket && keepsCookie)) {
       this.ids.assigned = { id: undefined };
     } else if (this.isSocket) {
-      core.isHeld = true;
+      core.hasSocketAccess = true;
     } else if (core.replaced && !isEventStream(req.method, req.headers?.accept)) {
       this.#enqueue(() => core.reportReuse()).catch(() => {});
     }
@@ -94,9 +95,10 @@ class Visit {
     attachSession(req, req.session, this.core);
     this.ids.forget();
     this.ids.assigned = undefined;
-    this.#origin = Origin.REGENERATED;
+    this.#dataSource = DataSource.REGENERATED;
   }
 
+  /** Cuts `req.session` off from the stored session, and returns the id that it keeps. */
   #detach() {
     const value = this.ids.next?.id ?? (this.core.id || this.id);
     Object.defineProperty(setCore(this.req.session, undefined), 'id', { value });
@@ -104,7 +106,7 @@ class Visit {
   }
 
   get #isRegenerated() {
-    return this.#origin === Origin.REGENERATED;
+    return this.#dataSource === DataSource.REGENERATED;
   }
 
   /**
@@ -119,23 +121,30 @@ class Visit {
     // Hide the id created by `regenerate` until the next save, because it still opens the old data.
     const isHidden = this.#isRegenerated && !ids.isDelivered(core.id);
     if (core.id && !this.req.session && !isHidden) return core.id;
-    const id = this.#chooseId(this.#isRegenerated && !core.isStale) ?? core.id;
+    const id = this.#chooseId({ isWanted: this.#isRegenerated && !core.isStale }) ?? core.id;
     ids.countReads(1);
     return id;
   }
 
-  /** Returns a new session id if one is needed. @param {boolean} [isWanted] */
-  #chooseId(isWanted) {
+  /**
+   * Returns a new session id if the next save needs one.
+   * @param {{isWanted?: boolean}} [options] whether to choose one even if no save needs it
+   */
+  #chooseId({ isWanted } = {}) {
     const { core, ids } = this;
-    // After its id was just replaced, a request can get a cookie only by logging in.
-    const isDecided = ids.next && (ids.next.user || !core.isJustReplaced);
-    if (isDecided || (core.id && !this.#canSetCookie())) return ids.next?.id;
+    if (ids.isDecided(core) || (core.id && !this.#canSetCookie())) return ids.next?.id;
     const user = this.currentUser();
-    const beginsAnew = this.#isRegenerated && !user && core.isStale;
-    const logsIn = this.#eventFor(user) || (user && user !== core.user);
-    const needsId = isWanted || !core.id || beginsAnew || logsIn;
-    if (needsId && (user || !ids.next)) ids.reserve(user, core);
+    if (isWanted || this.#needsNewId(user)) ids.reserve(user, core);
     return ids.next?.id;
+  }
+
+  /** @param {string} user the user that the data name */
+  #needsNewId(user) {
+    const { core } = this;
+    if (!core.id || this.#eventFor(user)) return true;
+    if (user) return user !== core.user;
+    // After `regenerate`, anonymous data cannot stay under an id that has been replaced or ended.
+    return this.#isRegenerated && core.isStale;
   }
 
   /** After `beginLogin`, a regenerated session's user has checked a password, and is no copy.
@@ -163,7 +172,9 @@ class Visit {
 
   /** @param {any} session @returns {string} */
   idToSave(session) {
-    return session === this.req.session ? this.#chooseId() ?? this.core.id : session.id;
+    if (session !== this.req.session) return session.id;
+    const newId = this.#chooseId();
+    return newId ?? this.core.id;
   }
 
   /**
@@ -173,14 +184,15 @@ class Visit {
   async reload(session, load) {
     await this.steps.pending;
     const id = (!this.#isRegenerated && coreOf(session)?.id) || session.id;
-    this.core.isHeld ||= Boolean(this.res?.headersSent);
-    readFor(this.site, this.core.isHeld ? this.core.heldPurpose : 'page', () => load(id));
+    if (this.res?.headersSent) this.core.hasSocketAccess = true;
+    const purpose = this.core.hasSocketAccess ? this.core.socketPurpose : 'page';
+    readFor(this.site, purpose, () => load(id));
   }
 
   /** @template T @param {() => Promise<T>} step */
   #enqueue(step) {
     const { core, req, site } = this;
-    core.isHeld ||= Boolean(this.res?.headersSent);
+    if (this.res?.headersSent) core.hasSocketAccess = true;
     core.device = this.device;
     if (req.headers) core.meta = () => site.meta(req);
     core.form = () => (
@@ -195,18 +207,21 @@ class Visit {
     else if (!hasCode(error, 'NOSESSION')) this.steps.reportLater(error);
   };
 
-  /** Saves a snapshot of the session's current data. @param {boolean} [isImplicit] */
-  async save(isImplicit) {
+  /**
+   * Saves a snapshot of the session's current data.
+   * @param {{isImplicit?: boolean}} [options] whether the store saves without having been asked
+   */
+  async save({ isImplicit } = {}) {
     const { session } = this.req;
     try {
       const data = snapshot(session);
       const isDiscarded = this.#isLeftEmpty(data, isImplicit);
-      const nextId = isDiscarded ? undefined : this.#chooseId();
-      const id = this.#canSetCookie() || nextId === this.ids.sent ? nextId : undefined;
+      let id;
+      if (!isDiscarded) id = this.#deliverableId();
       const user = this.site.userOf(data);
       const wanted = {
-        data, user, id, isImplicit, isDiscarded,
-        event: this.#eventFor(user), origin: this.#origin, hadUser: this.lastUser !== '',
+        data, user, id, isImplicit, isDiscarded, mayDeriveId: false,
+        event: this.#eventFor(user), dataSource: this.#dataSource, hadUser: this.lastUser !== '',
       };
       this.#event = undefined;
       this.#queued.add(data);
@@ -215,6 +230,12 @@ class Visit {
       if (session === this.req.session) this.#rollBack();
       throw error;
     }
+  }
+
+  /** Returns the new id for a save, unless it needs none or the browser can no longer get it. */
+  #deliverableId() {
+    const id = this.#chooseId();
+    return this.#canSetCookie() || id === this.ids.sent ? id : undefined;
   }
 
   /** Whether a logout has left nothing to save. @param {Data} data @param {boolean} [isImplicit] */
@@ -226,48 +247,23 @@ class Visit {
     return Boolean(isImplicit) && this.#isRegenerated && this.lastUser !== '' && !ids.next;
   }
 
-  /** @param {Write} wanted @param {any} session */
+  /** @param {Write} wanted @param {any} session the `req.session` that the data came from */
   async #write(wanted, session) {
     const { core, ids } = this;
-    const { data, id, isImplicit } = wanted;
-    // If nothing changed, touch the session to keep a socket's session alive and detect a logout.
-    const needsTouch = !isImplicit && !id && (core.user || !this.#canSetCookie())
-      && !core.changedKeys(data).length;
-    const wasFinal = ids.isFinal(id);
-    this.#queued.delete(data);
-    try {
-      await write(core, wanted, wasFinal);
-      if (needsTouch && core.id) await core.touch();
-    } catch (error) {
-      // If the headers with the new id are still buffered, drop the response. If they have gone
-      // out, move the session to that id without the changes.
-      const isSent = core.id && id && id === ids.sent && id !== core.id;
-      if (isSent && this.res?._headerSent === false) this.res.destroy();
-      else if (isSent) await this.#renewAsStored(id);
-      const isLate = isImplicit && !id && wanted.origin === Origin.STORED;
-      if (!isLate || !hasCode(error, 'NOSESSION')) throw error;
-    }
+    wanted.mayDeriveId = !ids.isFinal(wanted.id);
+    this.#queued.delete(wanted.data);
+    await writeForRequest(this, wanted);
     this.lastUser = core.user || this.lastUser;
     if (session !== this.req.session) return;
-    // If a login has chosen another id while the application read this one, the next save renews.
-    const isStillDue = !wasFinal && ids.isFinal(id) && core.id !== id;
-    const isSettled = core.id || core.isRefused || core.isJustReplaced;
-    if (isSettled && !isStillDue && ids.next?.id === id) ids.next = undefined;
-    ids.draft = undefined;
-    this.#origin = Origin.STORED;
-  }
-
-  /** @param {string} [id] */
-  async #renewAsStored(id) {
-    this.core.data = this.core.storedData();
-    await this.core.renew(id).catch(unless('NOSESSION'));
+    ids.afterWrite(core, wanted);
+    this.#dataSource = DataSource.STORED;
   }
 
   /** Reverts unsaved changes, so that an error page can use the session. */
   #rollBack() {
     this.ids.forget();
     this.#event = undefined;
-    this.#origin = Origin.STORED;
+    this.#dataSource = DataSource.STORED;
     if (this.req.session) resetSession(this.req.session, this.core);
   }
 
@@ -277,23 +273,29 @@ class Visit {
    */
   async regenerate() {
     const isInTime = this.#canSetCookie();
-    // If no cookie can be set, `regenerate` is only allowed as a logout: on a socket, or inside
-    // Passport's logout.
-    const isStream = this.res && !this.res.writableEnded;
-    const mayLogOut = this.core.user ? !isStream : this.#hasLoggedOut || this.lastUser !== '';
-    if (!isInTime && this.core.id && !mayLogOut) throw noCookie('a new session');
+    if (!isInTime && this.core.id && !this.#isLoggingOut()) throw noCookie('a new session');
     this.clear();
     if (this.#event) return; // Inside `req.login`, the login command replaces the id.
     if (this.core.isRefused && !isInTime) return;
     await this.#enqueue(async () => {
       try {
-        if (!isInTime) await this.core.destroy();
-        else if (this.core.id) await this.#renewAsStored();
+        if (!isInTime) await this.core.logOut();
+        else if (this.core.id) await renewAsStored(this.core);
       } catch (error) {
         this.#rollBack();
         throw error;
       }
     });
+  }
+
+  /**
+   * Whether a `regenerate` that can set no cookie is a logout, and so needs none. That is the case
+   * on a socket, and inside Passport's logout.
+   */
+  #isLoggingOut() {
+    if (!this.core.user) return this.#hasLoggedOut || this.lastUser !== '';
+    const isStream = this.res && !this.res.writableEnded;
+    return !isStream;
   }
 
   /**
@@ -331,7 +333,7 @@ class Visit {
       // An anonymous session is about to gain a privilege too, as in a login with several steps.
       if (!core.id) return;
       if (!this.#canSetCookie()) throw noCookie('a new id');
-      if (!ids.next) ids.reserve('', core);
+      ids.reserve('', core);
     }
     await this.save();
   }
@@ -339,31 +341,34 @@ class Visit {
   destroy() {
     if (this.req.session) this.ids.assigned = { id: this.#detach() };
     delete this.req.session;
-    return this.#enqueue(() => this.core.destroy());
+    return this.#enqueue(() => this.core.logOut());
   }
 
   /** @param {string} key @param {number} by */
   async increment(key, by) {
     const { session } = this.req;
     if (!this.core.id) session[key] ??= 0;
-    const saving = this.#isUnsaved() && this.save();
+    /** @type {Promise<void> | undefined} */
+    let saving;
+    if (this.#isUnsaved()) saving = this.save();
     const counting = this.#enqueue(async () => {
       await saving;
       const value = await this.core.increment(key, by);
       for (const data of [session, ...this.#queued]) data[key] = value;
       return value;
     });
-    return (await Promise.all([counting, saving]))[0];
+    const [value] = await Promise.all([counting, saving]);
+    return value;
   }
 
   /**
    * Applies the changes of `updateAllDevices` to the calling request's session.
    * @param {string} user @param {import('../core/fields').Changes} changes
    */
-  adopt(user, changes) {
+  applyOwnUpdate(user, changes) {
     return this.#enqueue(async () => {
       if (this.core.user !== user) return;
-      await this.core.adopt(changes, this.req.session ?? {}, ...this.#queued);
+      await this.core.applyOwnUpdate(changes, this.req.session ?? {}, ...this.#queued);
     });
   }
 
@@ -372,7 +377,8 @@ class Visit {
     await this.steps.pending;
     if (!this.req.session) return;
     const user = this.currentUser();
-    if (user !== this.core.user || (user && this.#eventFor(user))) await this.save(true);
+    const isPending = user !== this.core.user || (user && this.#eventFor(user));
+    if (isPending) await this.save({ isImplicit: true });
   }
 
   #isUnsaved() {
@@ -381,28 +387,33 @@ class Visit {
     if (ids.assigned && typeof ids.assigned.id !== 'string') return false;
     if (this.#isRegenerated || this.#event || core.lacksMeta) return true;
     if (!core.id) return !isEmpty(session);
-    if (ids.next) return true;
-    try {
-      return core.changedKeys(storable(session)).some((key) => key !== 'cookie'
-        || core.id !== ids.original || secondsOf(session) !== secondsOf(core.storedData()));
-    } catch {
-      return true; // Ignore the error here, because saving the session will report it.
-    }
+    return Boolean(ids.next) || hasChanges(core, session, ids.original);
   }
 
   /** Saves the session when the response ends. Returns a promise only if work is pending. */
   finish() {
-    const { core, ids } = this;
+    /** @type {Promise<unknown> | undefined} */
     let last;
-    if (this.req.session) {
-      if (this.#isUnsaved()) last = this.save(true);
-    } else if (core.id && !ids.isDelivered(core.id)) {
-      // Without `req.session`, express-session does not send a new id.
-      last = core.isRefused ? this.#enqueue(() => this.core.discard()) : this.destroy();
-    }
-    if (ids.isPair && core.id) last ??= this.#enqueue(() => this.core.confirmId());
+    if (this.req.session) last = this.#saveIfChanged();
+    else last = this.#endUnsentSession();
+    // The cookie has two ids after a lost reply, and the response replaces it with the valid one.
+    // First make sure that no other request has renewed that id meanwhile.
+    if (!last && this.ids.isPair && this.core.id) last = this.#enqueue(() => this.core.confirmId());
     return this.steps.finish(last);
+  }
+
+  #saveIfChanged() {
+    if (!this.#isUnsaved()) return undefined;
+    return this.save({ isImplicit: true });
+  }
+
+  /** Without `req.session`, express-session sends no new id, so nobody could use its session. */
+  #endUnsentSession() {
+    const { core, ids } = this;
+    if (!core.id || ids.isDelivered(core.id)) return undefined;
+    if (core.isRefused) return this.#enqueue(() => this.core.discard());
+    return this.destroy();
   }
 }
 
-module.exports = { Visit };
+module.exports = { RequestState };

@@ -3,13 +3,13 @@
 'use strict';
 const { AsyncLocalStorage } = require('node:async_hooks');
 const { currentScope, newScope, runningScope, scopeOf } = require('../core/scope');
-const { Request } = require('./request');
+const { RequestState } = require('./request-state');
 
 /** @import { Read, Records } from './records' */
 
-// Links a loaded session to the request that read it. @fastify/session copies the result of `get`
-// but keeps the stored cookie's options, so this symbol is set on the cookie.
-const ORIGIN = Symbol('the request that has read the session');
+// Leads from a loaded session to the request that read it. @fastify/session copies the result of
+// `get` but keeps the stored cookie's options, so this symbol is set on the cookie.
+const READER = Symbol('the request that has read the session');
 
 /** @param {any} value */
 const isObject = (value) => typeof value === 'object' && value !== null;
@@ -30,7 +30,7 @@ const reqOf = (session) => [session?.req, ...hiddenIn(session)].find((value) => 
  */
 const scopeFor = (read) => runningScope() ?? (read && { start: read.time, outer: currentScope() });
 
-class Origins {
+class Tracker {
   #records;
   /**
    * Maps each session object to the snapshot from which it was loaded.
@@ -42,11 +42,11 @@ class Origins {
    * @type {WeakMap<object, Read>}
    */
   #parts = new WeakMap();
-  /** The store's state for each framework request. @type {WeakMap<object, Request>} */
+  /** The store's state for each framework request. @type {WeakMap<object, RequestState>} */
   #requests = new WeakMap();
   /**
    * The current request, for calls that pass only an id or a user.
-   * @type {AsyncLocalStorage<Request>}
+   * @type {AsyncLocalStorage<RequestState>}
    */
   #running = new AsyncLocalStorage();
 
@@ -56,7 +56,7 @@ class Origins {
   }
 
   /** @param {any} session @param {Read} read */
-  tie(session, read) {
+  setSource(session, read) {
     this.#reads.set(session, read);
   }
 
@@ -64,9 +64,9 @@ class Origins {
    * Associates a session, and each object in it, with the read that produced it.
    * @param {any} session @param {Read} read
    */
-  tieWithParts(session, read) {
+  setSourceWithParts(session, read) {
     if (!isObject(session)) return;
-    this.tie(session, read);
+    this.setSource(session, read);
     for (const value of Object.values(session)) if (isObject(value)) this.#parts.set(value, read);
   }
 
@@ -86,7 +86,7 @@ class Origins {
    * @param {any} req
    */
   enter(req, scope = scopeOf(req, req.res)) {
-    const request = this.#requests.get(req) ?? new Request(this.#records, scope, req);
+    const request = this.#requests.get(req) ?? new RequestState(this.#records, scope, req);
     this.#requests.set(req, request);
     this.#running.enterWith(request);
     return request;
@@ -100,7 +100,7 @@ class Origins {
     const isSocket = req.upgrade || !req.socket || req.res?.writableEnded;
     if (isSocket) this.#requests.delete(req);
     const request = this.enter(req, isSocket ? newScope(currentScope()) : undefined);
-    request.missed.forget();
+    request.concurrent.forget();
     request.expires = read.expires;
     return request.remember(read);
   }
@@ -111,28 +111,36 @@ class Origins {
    * @param {() => void} next
    */
   run(session, read, next) {
-    const request = new Request(this.#records, scopeFor(read));
+    const request = new RequestState(this.#records, scopeFor(read));
     request.lastUser = request.remember(read).user;
-    if (isObject(session.cookie)) session.cookie[ORIGIN] = request;
+    if (isObject(session.cookie)) session.cookie[READER] = request;
     this.#running.run(request, next);
   }
 
   /**
    * Returns the request that a store call belongs to, or a temporary one if there is none.
    * @param {any} [session]
-   * @returns {Request}
+   * @returns {RequestState}
    */
   requestOf(session) {
     const req = reqOf(session);
-    const running = this.#running.getStore();
-    // Ignore a finished request, whose async context a connection or pool may have kept alive.
-    const isRunning = !req && running?.req && !running.req.res?.writableEnded;
-    const request = hiddenIn(session).map((options) => options?.[ORIGIN]).find(Boolean)
-      ?? (isRunning ? running : this.#requests.get(req))
-      ?? new Request(this.#records,
-        req?.raw ? scopeOf(req.raw) : scopeFor(this.sourceOf(session).read));
+    let request = this.#knownRequestOf(session, req);
+    if (!request) {
+      const scope = req?.raw ? scopeOf(req.raw) : scopeFor(this.sourceOf(session).read);
+      request = new RequestState(this.#records, scope);
+    }
     if (req) this.#requests.set(req, request);
     return request;
+  }
+
+  /** @param {any} session @param {any} req its owner @returns {RequestState | undefined} */
+  #knownRequestOf(session, req) {
+    const fastifyRequest = hiddenIn(session).map((options) => options?.[READER]).find(Boolean);
+    if (fastifyRequest) return fastifyRequest;
+    if (req) return this.#requests.get(req);
+    // Ignore a finished request, whose async context a connection or pool may have kept alive.
+    const running = this.#running.getStore();
+    return running?.req && !running.req.res?.writableEnded ? running : undefined;
   }
 
   /** Returns the Express or Fastify request that is revoking sessions. @param {any} [req] */
@@ -142,4 +150,4 @@ class Origins {
   }
 }
 
-module.exports = { Origins, reqOf };
+module.exports = { Tracker, reqOf };

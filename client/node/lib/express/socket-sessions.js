@@ -4,7 +4,7 @@
 
 /** @import { Session } from '../core/session' */
 
-class HeldIds {
+class SocketSessions {
   /** @type {Map<string, WeakRef<Session>>} */
   #sessions = new Map();
   /**
@@ -33,4 +33,4 @@ class HeldIds {
   }
 }
 
-module.exports = { HeldIds };
+module.exports = { SocketSessions };

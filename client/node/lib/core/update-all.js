@@ -25,6 +25,14 @@ const refusal = (key, why) => new TypeError(`updateAllDevices cannot change '${k
 const storedWhole = () => new CloakroomError('STOREDWHOLE updateAllDevices cannot change a session '
   + 'that is stored whole: the serializer must write a compact JSON object with the same keys');
 
+/** Throws unless the key can get the value. @param {unknown} key @param {unknown} value
+ * @param {string[]} reserved */
+function checkKey(key, value, reserved) {
+  if (typeof key !== 'string') throw refusal(String(key), 'a key must be a string');
+  if (PRIVATE.has(key) || reserved.includes(key)) throw refusal(key, 'the key is reserved');
+  if (['function', 'symbol'].includes(typeof value)) throw refusal(key, 'the value is not JSON');
+}
+
 /** The new value of each key; undefined removes it.
  * @param {any} set @param {unknown} remove @param {string[]} reserved */
 function parseArguments(set, remove, reserved) {
@@ -37,11 +45,7 @@ function parseArguments(set, remove, reserved) {
     if (values.get(key) !== undefined) throw refusal(key, 'it is both set and removed');
     values.set(key, undefined);
   }
-  for (const [key, value] of values) {
-    if (typeof key !== 'string') throw refusal(String(key), 'a key must be a string');
-    if (PRIVATE.has(key) || reserved.includes(key)) throw refusal(key, 'the key is reserved');
-    if (['function', 'symbol'].includes(typeof value)) throw refusal(key, 'the value is not JSON');
-  }
+  for (const [key, value] of values) checkKey(key, value, reserved);
   return values;
 }
 
@@ -68,11 +72,28 @@ async function* sessionsOf(sessions, user) {
     for (let at = 0; at < handles.length; at += PAGE_SIZE) {
       const reads = handles.slice(at, at + PAGE_SIZE)
         .map((each) => sessions.readDevice(user, each));
-      yield* (await Promise.all(reads)).flatMap((found) => found ?? []);
+      const results = await Promise.all(reads);
+      yield* results.flatMap((found) => found ?? []);
     }
     if (pageCount === 1 || !handles.length) return;
   }
 }
+
+/**
+ * Decodes the application's part of a stored session.
+ * @param {NonNullable<Format['codec']>} codec @param {Fields} fields loses its private fields
+ */
+function decodeStored(codec, fields) {
+  if (fields.has(WHOLE)) throw storedWhole();
+  for (const name of PRIVATE) fields.delete(name);
+  return codec.decode(fields);
+}
+
+/**
+ * Whether a serializer has put any of the data's keys somewhere else than in a field of that name.
+ * @param {string[]} keys @param {Fields} fields
+ */
+const isWrapped = (keys, fields) => keys.some((key) => !fields.has(key));
 
 /**
  * Encodes the new values, and throws if they cannot be applied to the session.
@@ -81,21 +102,20 @@ async function* sessionsOf(sessions, user) {
  * @returns {Promise<Changes>}
  */
 async function changesFor({ userOf, codec = { encode, decode } }, user, values, fields) {
-  if (fields?.has(WHOLE)) throw storedWhole();
-  for (const name of PRIVATE) fields?.delete(name);
-  const before = fields && await codec.decode(fields);
+  /** @type {Data | undefined} */
+  let before;
+  if (fields) before = await decodeStored(codec, fields);
   const data = withChanges(new Map(Object.entries(before ?? { cookie: {} })), values);
   const encoded = codec.encode(Object.fromEntries(data));
   const after = await codec.decode(encoded);
-  if (encoded.has(WHOLE)) throw storedWhole();
-  for (const [key, value] of values) {
-    const isWrapped = (value !== undefined && !encoded.has(key))
-      || (before && Object.hasOwn(before, key) && !fields?.has(key));
-    if (isWrapped) throw storedWhole();
-  }
-  const key = keyChangingUser(userOf, user, [...values.keys()], before, after);
+  const keys = [...values.keys()];
+  const setKeys = keys.filter((key) => values.get(key) !== undefined);
+  if (encoded.has(WHOLE) || isWrapped(setKeys, encoded)) throw storedWhole();
+  const storedKeys = keys.filter((key) => before && Object.hasOwn(before, key));
+  if (fields && isWrapped(storedKeys, fields)) throw storedWhole();
+  const key = keyChangingUser(userOf, user, keys, before, after);
   if (key !== undefined) throw refusal(key, "that would change the session's user");
-  return new Map([...values.keys()].map((name) => [name, encoded.get(name)]));
+  return new Map(keys.map((name) => [name, encoded.get(name)]));
 }
 
 /**
@@ -129,7 +149,7 @@ async function updateAll(sessions, format, user, set = {}, remove = []) {
   for await (const { fields } of sessionsOf(sessions, user)) {
     changes = await changesFor(format, user, values, fieldsOf(fields));
   }
-  changes ??= await changesFor(format, user, values);
+  if (!changes) changes = await changesFor(format, user, values);
   const count = await sessions.updateDevices(user, 'ALL', ...changeOptions([...changes]));
   for await (const found of sessionsOf(sessions, user)) {
     await updateOldIds(sessions, found, changes);

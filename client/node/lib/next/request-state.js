@@ -1,4 +1,4 @@
-// Holds one request's session, shared by proxy.ts, Server Actions, route handlers and rendering.
+// One request's session, shared by proxy.ts, Server Actions, route handlers and rendering.
 'use strict';
 const { TOKEN_HEADER } = require('../bearer');
 const { callerScope } = require('../core/scope');
@@ -7,7 +7,7 @@ const { beforeHeaders } = require('./responses');
 
 /** @import { ServerResponse } from 'node:http' */
 /** @import { Header } from '../headers' */
-/** @import { exchangesFor } from '../explicit/exchange' */
+/** @import { AddedHeaders, Exchange, exchangesFor } from '../explicit/exchange' */
 /** @typedef {ReturnType<typeof exchangesFor<{headers: Headers}>>} Exchanges */
 /** @typedef {Awaited<ReturnType<typeof import('next/headers').cookies>>} Jar */
 
@@ -31,7 +31,7 @@ function parseCookie(line) {
   };
 }
 
-class Visit {
+class RequestState {
   #exchanges;
   #res;
   #scope = callerScope();
@@ -39,14 +39,14 @@ class Visit {
   #opening;
   /**
    * Getters for the response headers to add, one for each time the session was opened.
-   * @type {((isFinal: boolean) => Header[])[]}
+   * @type {AddedHeaders[]}
    */
   #sources = [];
   /** Whether a Server Action may still change the session, so that rendering must reread it. */
   #precedesAction = false;
   /** How many calls of `change` are running in Server Components. */
   #renderCalls = 0;
-  /** Whether the headers are being held back while the cookie's lifetime is extended. */
+  /** Whether the headers are being delayed while the cookie's lifetime is extended. */
   #isSending = false;
   /** Whether the application has read the session. If so, shared caches must not store the page. */
   isUsed = false;
@@ -61,12 +61,13 @@ class Visit {
 
   /** @param {Headers} headers @param {Jar} jar @param {import('../explicit/exchange').Http} http */
   open(headers, jar, http) {
-    if (this.#opening && !(this.#precedesAction && !isWritable(jar))) return this.#opening;
+    const mustReread = this.#precedesAction && !isWritable(jar);
+    if (this.#opening && !mustReread) return this.#opening;
     const res = this.#res;
     const method = res?.req.method ?? 'POST';
     const current = this.#credentials(jar, http.header('cookie'));
     this.#precedesAction = method === 'POST' && isWritable(jar);
-    const opening = this.#opening = this.#exchanges.open({ headers }, {
+    const opening = this.#exchanges.open({ headers }, {
       ...http,
       method,
       // All Server Actions of a page share its path, which is unknown without Node's request.
@@ -76,6 +77,7 @@ class Visit {
       canSetCookie: () => !res?.headersSent && (this.#isSending || !this.#renderCalls),
       onAdded: (added) => this.#sources.push(added),
     });
+    this.#opening = opening;
     // Next.js drops the cookies of the requests that it sends to itself.
     if (headers.has('x-action-redirect') || headers.has('x-action-forwarded')) return opening;
     return opening.then(async (exchange) => {
@@ -107,7 +109,7 @@ class Visit {
    * @param {import('next/server').NextResponse} response
    */
   addTo(response) {
-    const added = this.#headers(false);
+    const added = this.#headers({ areFinal: false });
     for (const [name, value] of added) {
       if (name === 'set-cookie') response.cookies.set(parseCookie(value));
       else if (!this.#res) response.headers.set(name, value);
@@ -124,7 +126,8 @@ class Visit {
    * @param {Jar} jar
    */
   #fill(jar) {
-    for (const [name, value] of this.#res?.headersSent ? [] : this.#headers(false)) {
+    if (this.#res?.headersSent) return;
+    for (const [name, value] of this.#headers({ areFinal: false })) {
       if (name === 'set-cookie') {
         jar.set(parseCookie(value));
       } else if (!this.#res) {
@@ -136,17 +139,20 @@ class Visit {
     }
   }
 
-  /** @param {Awaited<ReturnType<Exchanges['open']>>} exchange */
-  async #finish({ finish }) {
+  /** @param {Exchange} exchange */
+  async #finish(exchange) {
     if (this.#res?.destroyed) return;
     this.#isSending = true;
-    await finish(() => ({}))?.catch((error) => (
+    await exchange.finish(() => ({}))?.catch((error) => (
       this.#exchanges.warn(`cloakroom-session: the cookie was not extended: ${error}`)));
   }
 
-  /** Returns the headers to add, keeping the last value of each. @param {boolean} isFinal */
-  #headers(isFinal) {
-    const all = this.#sources.flatMap((added) => added(isFinal));
+  /**
+   * Returns the headers to add, keeping the last value of each.
+   * @param {{areFinal: boolean}} options whether they are being sent
+   */
+  #headers(options) {
+    const all = this.#sources.flatMap((added) => added(options));
     const keyOf = (/** @type {Header} */ [name, value]) => (
       name === 'set-cookie' ? `${name} ${value.split('=')[0]}` : name);
     return [...new Map(all.map((header) => [keyOf(header), header])).values()];
@@ -158,7 +164,7 @@ class Visit {
    * @param {Jar} jar @param {string} sent the request's Cookie header
    */
   #credentials(jar, sent = '') {
-    const added = this.#headers(false);
+    const added = this.#headers({ areFinal: false });
     const empty = sent.split(';').filter((pair) => pair.includes('='))
       .map((pair) => ({ name: pair.split('=')[0].trim(), value: '' }));
     const ours = added.filter(([name]) => name === 'set-cookie')
@@ -177,9 +183,9 @@ class Visit {
   #finalHeaders(res) {
     if (this.isUsed) makePrivate(headersOf(res));
     const lines = [res.getHeader('set-cookie') ?? []].flat().map(String);
-    return this.#headers(true).map(([name, value]) => (
+    return this.#headers({ areFinal: true }).map(([name, value]) => (
       [name, lines.find((line) => line.split(';')[0] === value.split(';')[0]) ?? value]));
   }
 }
 
-module.exports = { Visit };
+module.exports = { RequestState };

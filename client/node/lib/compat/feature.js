@@ -2,6 +2,8 @@
 'use strict';
 const { monotonicNow } = require('../clock');
 
+/** @import { Arg } from '../link' */
+
 const ASK_AGAIN_MS = 60000;
 
 /** A group of options that one release of the server has added. */
@@ -21,16 +23,24 @@ class Feature {
   }
 
   /**
-   * Calls `send(true)`, or `send(false)` if the server lacks the options.
-   * @template T @param {(isKnown: boolean) => Promise<T>} send
+   * Calls `send`, or `fallback` if the server lacks the options.
+   * @template T @param {() => Promise<T>} send @param {() => Promise<T>} fallback
    */
-  use(send) {
-    if (this.#lackedUntil && monotonicNow() < this.#lackedUntil) return send(false);
-    return send(true).catch((error) => {
+  use(send, fallback) {
+    if (this.#lackedUntil && monotonicNow() < this.#lackedUntil) return fallback();
+    return send().catch((error) => {
       if (!this.isRefusal(error)) throw error;
       this.#lackedUntil = monotonicNow() + ASK_AGAIN_MS;
-      return send(false);
+      return fallback();
     });
+  }
+
+  /**
+   * Calls `send` with the options, or with none if the server lacks them.
+   * @template T @param {Arg[]} options @param {(options: Arg[]) => Promise<T>} send
+   */
+  optional(options, send) {
+    return this.use(() => send(options), () => send([]));
   }
 }
 

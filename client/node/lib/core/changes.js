@@ -1,0 +1,171 @@
+// The four ways to change a stored session: a save, the removal of its user, a renewal and a login.
+// Each stores the request's changed data in the same command, and then updates `session.stored`.
+'use strict';
+const { monotonicNow, realNow } = require('../clock');
+const { tokenOf } = require('../ids');
+const { invariant } = require('../invariant');
+const { record } = require('../link');
+const { loginOf, metaOption } = require('./create');
+const { failWithValidId } = require('./failures');
+const { LIFETIME, PYTHON_LIFETIME, nextUndo, tagOf } = require('./fields');
+const { revokedAt } = require('./scope');
+const { State, liveState } = require('./state');
+const { fitLifetime, gainedSeconds, timeoutOptions } = require('./timeouts');
+const { Write } = require('./write');
+
+/** @import { Arg } from '../link' */
+/** @import { Login } from './auth-age' */
+/** @import { Session } from './session' */
+/** @import { Stored } from './state' */
+/** @import { Plan } from './write' */
+
+/** A login or logout ends all earlier ids, so no values need to be kept for them. */
+const noUndo = () => undefined;
+
+/** @param {Session} session */
+const metaIfMissing = (session) => (session.lacksMeta ? metaOption(session) : []);
+
+/**
+ * Returns the UNDO field after a write. If this request has renewed the id, the values that it
+ * overwrites are kept for the old id, by the rule "a renewal hides new data".
+ * @param {Session} session @param {Stored} base
+ * @param {string[]} changed the names of the changed fields @param {string} tag of the newest id
+ */
+function undoForOldIds({ graceUntil }, base, changed, tag) {
+  if (!graceUntil) return base.undo;
+  return nextUndo(base, changed, tag, graceUntil);
+}
+
+/**
+ * Stores the changed keys under the same id. Fails with NOSESSION if the session has ended.
+ * @param {Session} session
+ * @param {string[]} alsoHidden unchanged fields whose present values older ids must keep seeing
+ */
+async function saveChanges(session, alsoHidden = []) {
+  const { id, user, handle, unconfirmedId, readAt } = session.stored;
+  const write = new Write(session, user);
+  const gained = gainedSeconds(session);
+  const options = [
+    ...timeoutOptions(session, user, { keepsIdle: gained === 0 }), ...metaIfMissing(session),
+  ];
+  const newestIn = (/** @type {Stored} */ base) => base.newest || tagOf(id);
+  const reply = await write.send({
+    command: (args, seen) => session.send('SET', [...options, ...args], seen),
+    undoAfter: (base, changed) => (
+      undoForOldIds(session, base, [...changed, ...alsoHidden], newestIn(base))),
+  });
+  write.finish({
+    state: session.isStale ? State.SUPERSEDED : liveState(user, unconfirmedId),
+    id, handle, unconfirmedId, readAt, version: Number(reply), newest: newestIn(write.old),
+  });
+  if (user && gained > 0) await fitLifetime(session);
+}
+
+/**
+ * Ends the login, but keeps the id and the data. Fails with NOSESSION if it has already ended.
+ * @param {Session} session
+ */
+async function saveWithoutUser(session) {
+  invariant(session.user, 'only a logged-in session has a user to remove');
+  const { id, unconfirmedId, readAt, newest } = session.stored;
+  const write = new Write(session, '');
+  const options = ['LOGOUT', ...timeoutOptions(session, ''), ...metaIfMissing(session)];
+  await session.sessions.retire?.(id);
+  const reply = await write.send({
+    command: (args, seen) => session.send('SET', [...options, ...args], seen),
+    undoAfter: noUndo,
+  });
+  write.finish({
+    // If the request's id was in its grace period, this logout has ended that period.
+    state: session.isStale ? State.ENDED : liveState('', unconfirmedId),
+    id, unconfirmedId, readAt, version: Number(reply), newest: newest || tagOf(id),
+  });
+  session.graceUntil = 0;
+}
+
+/**
+ * Gives the session a new id. The old one stays valid for the grace period.
+ * @param {Session} session @param {string} id @param {number} graceMs
+ */
+async function rotateForRenewal(session, id, graceMs) {
+  const { user } = session;
+  const write = new Write(session, user);
+  const gained = gainedSeconds(session);
+  const options = [
+    'GRACE', graceMs, ...timeoutOptions(session, user, { keepsIdle: gained === 0 }),
+    ...metaOption(session),
+  ];
+  const leftMs = await rotate(session, write, { id, user }, {
+    command: rotateCommand(session, { id, options }),
+    undoAfter: (base, changed) => undoForOldIds(session, base, changed, tagOf(id)),
+  });
+  if (user && gained > 0) await fitLifetime(session, leftMs);
+}
+
+/**
+ * Gives the session a new id and its user, by the rule "a login ends all earlier ids".
+ * @param {Session} session
+ * @param {{user: string, id: string, options?: Arg[], isDerived?: boolean}} login `isDerived` says
+ *   that a duplicate login may try to store the same id
+ */
+async function rotateForLogin(session, { user, id, options: given = [], isDerived }) {
+  invariant([user, ''].includes(session.user), "a login never rotates another user's session");
+  const { scope, sessions } = session;
+  const write = new Write(session, user);
+  const options = [
+    'USER', user, ...given, ...timeoutOptions(session, user), ...metaOption(session),
+  ];
+  // Suppose that a form ends the user's other devices and logs in again, and is sent twice. The
+  // second request's revocation would refuse the first one's login as too old. So a request that
+  // has revoked its own user sends no age. It needs none: the rotation finds the session only if
+  // every revocation has spared it.
+  const hasRevokedOwnUser = user === session.user && revokedAt(scope, sessions.namespace, user) > 0;
+  const login = hasRevokedOwnUser ? undefined : loginOf(session, user);
+  const leftMs = await rotate(session, write, { id, user }, {
+    command: rotateCommand(session, { id, options, login, isDerived }),
+    undoAfter: noUndo,
+    // A login replaces the lifetime, which the request may have read from Python's fields.
+    alsoWritten: [LIFETIME, ...PYTHON_LIFETIME],
+  });
+  session.graceUntil = 0;
+  if (user) await fitLifetime(session, leftMs);
+}
+
+/**
+ * Builds a SESSION.ROTATE. With NOREUSE, the server refuses it if another request has already
+ * replaced the old id, and does not take that for a stolen token.
+ * @param {Session} session
+ * @param {{id: string, options: Arg[], login?: Login, isDerived?: boolean}} rotation
+ * @returns {Plan['command']}
+ */
+function rotateCommand({ id: oldId, sessions }, { id, options, login, isDerived }) {
+  return (args, seen) => {
+    const send = (/** @type {Arg[]} */ noReuse) => sessions.issue('ROTATE',
+      [tokenOf(oldId), 'TO', id, ...noReuse, ...options, ...args, ...seen], login);
+    // A derived id is unsafe without NOREUSE, so login.js has its own fallback for older servers.
+    if (isDerived) return send(['NOREUSE']);
+    return sessions.features.overlaps.optional(['NOREUSE'], send);
+  };
+}
+
+/**
+ * Sends a write that replaces the id.
+ * @param {Session} session @param {Write} write
+ * @param {{id: string, user: string}} next the session's id and user afterwards @param {Plan} plan
+ * @returns {Promise<number>} the session's remaining lifetime in milliseconds, or 0 if unknown
+ */
+async function rotate(session, write, { id, user }, plan) {
+  invariant(session.id, 'only a stored session is rotated');
+  await session.sessions.retire?.(session.id);
+  const began = realNow();
+  const newest = tagOf(id);
+  const reply = await write.send({ ...plan, newTag: newest })
+    .catch((error) => failWithValidId(session, id, error));
+  const { version, handle, deadline = began } = record(reply);
+  write.finish({
+    state: liveState(user), id, handle, newest, version: Number(version), readAt: monotonicNow(),
+  });
+  return deadline - began;
+}
+
+module.exports = { rotateForLogin, rotateForRenewal, saveChanges, saveWithoutUser };

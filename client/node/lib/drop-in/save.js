@@ -1,0 +1,279 @@
+// The drop-in store's save. The frameworks call `set` for logins, logouts and ordinary changes
+// alike, so `classifySave` first decides which one is meant. Each kind is one SESSION.SAVE.
+//
+// Every save names the handle of the session that the request has read (IFHANDLE). Suppose that
+// this request reads the session, another request logs out, and this one then saves. The logout has
+// ended the session or given it a new handle, so the server refuses the save. The store drops it
+// without an error, by the rule "what has ended stays ended".
+//
+// If the reply to a save is lost, even a login's, `Commands.call` sends the same command again, and
+// the server applies it once. If no reply ever arrives, `set` fails. The framework has chosen the
+// id and owns the cookie, so the store has nothing more to do.
+'use strict';
+const { droppedLogin } = require('../core/auth-age');
+const { invariant } = require('../invariant');
+const { hasCode } = require('../link');
+const { changesTo, emptyRead, replacementOf, userOption } = require('./records');
+
+/** @import { Fields } from '../core/fields' */
+/** @import { Arg } from '../link' */
+/** @import { Read } from './records' */
+/** @import { RequestState } from './request-state' */
+
+/**
+ * @typedef {object} Write What the framework has asked the store to save.
+ * @property {Fields} fields
+ * @property {number} idle
+ * @property {() => Arg[]} meta builds the META option with the device metadata
+ * @property {boolean} [isCopy] whether the data are a copy of the loaded session object
+ * @property {boolean} [restarts] whether the session was regenerated in `@fastify/session`
+ * @property {boolean} [isOwn] whether the write targets the request's own session
+ */
+
+/**
+ * @typedef {object} Save A write, with what is known about its session.
+ * @property {RequestState} request
+ * @property {string} id
+ * @property {Write} write
+ * @property {string} user the user that the new data name, or empty
+ * @property {Read | undefined} read what the caller has read under this id, if anything
+ * @property {Read} base the session that the write changes
+ * @property {boolean} hasBegunLogin whether the request has called `beginLogin`
+ */
+
+const SaveKind = Object.freeze({
+  /** Nothing was read under this id. The data become its whole session. */
+  CREATE: 'create',
+  /** The user stays the same. Only the changed keys are sent. */
+  MERGE: 'merge',
+  /** An anonymous session gets its user. */
+  LOGIN: 'login',
+  /** A logout, or a login as another user. The data replace those of the ended login. */
+  END_LOGIN: 'end login',
+  /** A copy of an anonymous session overwrites it. */
+  REPLACE: 'replace',
+  /** @fastify/session's `regenerate` ends the session, and starts a new one under the same id. */
+  RESTART: 'restart',
+});
+/** @typedef {typeof SaveKind[keyof SaveKind]} Kind */
+
+/**
+ * @param {Save} save
+ * @param {string} userInBase the user that the data named before. It differs from `base.user` in a
+ *   session that was stored without the option `user`.
+ * @returns {Kind}
+ */
+function classifySave({ request, read, base, user, write }, userInBase) {
+  if (!read) return SaveKind.CREATE;
+  if (write.restarts) return SaveKind.RESTART;
+  const changesUser = request.records.hasUser && user !== base.user && user !== userInBase;
+  if (changesUser) return base.user ? SaveKind.END_LOGIN : SaveKind.LOGIN;
+  if (write.isCopy && !base.user) return SaveKind.REPLACE;
+  return SaveKind.MERGE;
+}
+
+/**
+ * Saves a session.
+ * @param {RequestState} request @param {string} id @param {Read | undefined} read
+ * @param {Write} write
+ * @returns {Promise<Read | undefined>} the new snapshot, or undefined if the save was dropped
+ */
+async function saveSession(request, id, read, write) {
+  const { records, hasBegunLogin } = request;
+  const user = await records.userOf(write.fields);
+  // After `beginLogin`, a login that another service has ended is no obstacle to the next one.
+  if (hasBegunLogin && read?.user) read.isRevoked = await request.hasEnded(read);
+  const base = baseFor(id, read, user);
+  const save = { request, id, write, user, read, base, hasBegunLogin };
+
+  if (mayCopyLogin(save)) {
+    const undoesLogout = await request.continuesEndedLogin(base, user, write);
+    if (undoesLogout) return dropLogin(save);
+  }
+
+  // The data may have named this user all along, although the server has recorded none.
+  let userInBase = base.user;
+  if (user !== base.user && !write.restarts) userInBase = await records.userOf(base.fields);
+  const kind = classifySave(save, userInBase);
+  let handle;
+  try {
+    handle = await send(kind, save);
+  } catch (error) {
+    if (!hasCode(error, 'REVOKED')) throw error;
+    return undefined; // core/auth-age.js has logged the refusal.
+  }
+  if (!handle) return dropRefused(kind, save);
+  return snapshotAfter(kind, save, handle);
+}
+
+/**
+ * Returns the session that a write changes. A request that has revoked its own session, and then
+ * saves another user or none, begins with an empty one.
+ * @param {string} id @param {Read | undefined} read @param {string} user
+ */
+function baseFor(id, read, user) {
+  if (!read || (read.isRevoked && user !== read.user)) return emptyRead(id);
+  return read;
+}
+
+/**
+ * Whether the save could log a user in who has only been copied from other data. After
+ * `beginLogin`, the application has checked a credential instead.
+ * @param {Save} save
+ */
+function mayCopyLogin({ base, user, hasBegunLogin }) {
+  return !hasBegunLogin && (!base.handle || base.isNew || user !== base.user);
+}
+
+/**
+ * @param {Kind} kind @param {Save} save
+ * @returns {Promise<string | undefined>} the session's handle, or undefined if the server has
+ *   refused the save, because the session that the request read has ended
+ */
+function send(kind, save) {
+  switch (kind) {
+    case SaveKind.CREATE: return create(save);
+    case SaveKind.MERGE: return merge(save);
+    case SaveKind.LOGIN: return logIn(save);
+    case SaveKind.END_LOGIN: return endLogin(save);
+    case SaveKind.REPLACE: return replace(save);
+    case SaveKind.RESTART: return restart(save);
+  }
+}
+
+/** @param {Save} save */
+async function create(save) {
+  const { request, id, base, write } = save;
+  const options = [...loginOptions(save), ...replacementOf(base, fieldsOfLogin(save))];
+  // The application has chosen this id, so it may still have a connect-redis key.
+  if (!write.isOwn) await request.records.oldKeys?.delete(id);
+  return sendLogin(save, options);
+}
+
+/** @param {Save} save */
+function merge(save) {
+  return sendData(save, changesTo(save.base, fieldsOfSameLogin(save)));
+}
+
+/** @param {Save} save */
+function replace(save) {
+  return sendData(save, replacementOf(save.base, fieldsOfSameLogin(save)));
+}
+
+/** @param {Save} save */
+async function logIn(save) {
+  const { base, user, write } = save;
+  invariant(user && !base.user, 'a login gives a user to an anonymous session');
+  const fields = fieldsOfLogin(save);
+  const options = loginOptions(save);
+  if (!write.isCopy) {
+    const handle = await sendLogin(save, [...options, ...changesTo(base, fields)]);
+    if (handle) return handle;
+    // Another request may have logged another user in to this session. The server refuses to merge
+    // two users' data, but lets this login replace them.
+  }
+  return sendLogin(save, [...options, ...replacementOf(base, fields)]);
+}
+
+/** @param {Save} save */
+async function endLogin(save) {
+  const { request, id, base } = save;
+  invariant(base.user, 'only a logged-in session has a login to end');
+  // The request may log the same user in, now or later, with data that it has copied.
+  await request.fetchConcurrentChanges(base);
+  const options = [...loginOptions(save), ...replacementOf(base, fieldsOfLogin(save))];
+  // An old worker must not find the ended login under its connect-redis key.
+  if (request.records.hasUser) await request.records.oldKeys?.delete(id);
+  return sendLogin(save, options);
+}
+
+/** @param {Save} save */
+function restart(save) {
+  const { base } = save;
+  if (base.user) return endLogin(save);
+  return sendLogin(save, [...loginOptions(save), ...replacementOf(base, fieldsOfLogin(save))]);
+}
+
+/** The fields for a new login, which copies all of them. @param {Save} save */
+function fieldsOfLogin({ request, user, write }) {
+  return request.concurrent.applyConcurrentChanges(user, write.fields);
+}
+
+/** The fields for a session that keeps its login. @param {Save} save */
+function fieldsOfSameLogin({ request, base, user, write }) {
+  return request.concurrent.applyConcurrentChanges(user, write.fields, base.fields);
+}
+
+/** Builds the options that tell the server who is logged in from now on. @param {Save} save */
+function loginOptions({ request, base, user, write }) {
+  /** @type {Arg[]} */
+  const options = [];
+  // With RESTART, the strict-login policy also accepts a login on a session that this request has
+  // created. That is safe because no browser has seen its id.
+  if (write.restarts || base.isNew) options.push('RESTART');
+  if (request.records.hasUser) options.push(...userOption(user));
+  if (user) options.push(...write.meta());
+  return options;
+}
+
+/**
+ * The version after which the server protects updated fields from this save, by the rule "an update
+ * of all sessions stays". A change of the user writes all fields, whether or not they were updated.
+ * @param {Save} save
+ */
+const seenVersion = ({ base, user }) => (user && user === base.user ? base.seen : undefined);
+
+/** Sends a save that leaves the user as it is. @param {Save} save @param {Arg[]} options */
+function sendData(save, options) {
+  const { request, id, write } = save;
+  return request.records.save(id, write.idle, options, { seen: seenVersion(save) });
+}
+
+/**
+ * Sends a save that sets the user. A login carries its request's age, by the rule "a revocation
+ * refuses earlier logins".
+ * @param {Save} save @param {Arg[]} options
+ */
+function sendLogin(save, options) {
+  const { request: { records, scope }, id, user, write } = save;
+  const login = user && scope ? { user, scope } : undefined;
+  return records.save(id, write.idle, options, { login, seen: seenVersion(save) });
+}
+
+/** @param {Kind} kind @param {Save} save */
+function setsUser(kind, { request }) {
+  return request.records.hasUser && kind !== SaveKind.MERGE && kind !== SaveKind.REPLACE;
+}
+
+/** Drops a save, with a warning if it would have logged a user in. @param {Save} save */
+function dropLogin({ request, user }) {
+  if (user) request.records.sessions.warn(droppedLogin());
+  return undefined;
+}
+
+/** Drops a save that the server has refused. @param {Kind} kind @param {Save} save */
+function dropRefused(kind, save) {
+  if (setsUser(kind, save) || save.hasBegunLogin) dropLogin(save);
+  return undefined;
+}
+
+/**
+ * Updates the caller's snapshot, so that its next save sends only what changes from now on.
+ * @param {Kind} kind @param {Save} save @param {string} handle @returns {Read}
+ */
+function snapshotAfter(kind, save, handle) {
+  const { id, read, base, user, write } = save;
+  // Without a read, an id that the application has passed to `set` may be known to a browser.
+  const hasCreated = !base.handle && (Boolean(read) || write.isOwn);
+  return Object.assign(read ?? base, emptyRead(id), {
+    handle,
+    user: setsUser(kind, save) ? user : base.user,
+    fields: write.fields,
+    idle: undefined,
+    isNew: base.isNew || write.restarts || hasCreated,
+    isRevoked: false,
+    seen: handle === base.handle ? base.seen : 0, // A new handle has had no earlier updates.
+  });
+}
+
+module.exports = { saveSession };
