@@ -105,13 +105,13 @@ for (const [name, serve] of Object.entries(LIBRARIES)) {
 
   test(`socket calls that need a cookie fail without losing data, with ${name}`, async (t) => {
     const { store, browser, after, connect } = await socketSite(t);
-    const visitor = await after(put({ cart: 1 }));
+    const anonymous = await after(put({ cart: 1 }));
     const save = (data) => (req) => call(Object.assign(req.session, data), 'save');
     for (const step of [login('ana'), save({ passport: { user: 'ana' } }),
       (req) => call(req.session, 'regenerate')]) {
-      const req = await connect(visitor);
-      assert.deepEqual([await codeOf(step(req)), req.sessionID], ['NOCOOKIE', visitor.id]);
-      assert.deepEqual(await visitor.run(read), { cart: 1 });
+      const req = await connect(anonymous);
+      assert.deepEqual([await codeOf(step(req)), req.sessionID], ['NOCOOKIE', anonymous.id]);
+      assert.deepEqual(await anonymous.run(read), { cart: 1 });
     }
     assert.equal(await codeOf(save({ cart: 1 })(await connect(browser()))), 'NOCOOKIE');
     assert.equal(await store.length(), 1);

@@ -44,7 +44,7 @@ async function assertWatches(client) {
   const { open, send } = watching(client);
   const [ana, bob, eve] = await Promise.all(['ana', 'bob', 'év\ud800'].map(open));
   await subscribers(send, 1);
-  await ana.session.destroy();
+  await ana.session.logOut();
   assert.equal(await ana.reason, 'ended');
   await bob.session.reauth();
   assert.equal(await bob.reason, 'reauth');

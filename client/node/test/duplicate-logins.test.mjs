@@ -31,7 +31,7 @@ const LOGINS = {
 };
 
 for (const express of ['express-4', 'express']) {
-  test(`each kind of login has twins at other workers (${express})`, async (t) => {
+  test(`each kind of login can be sent twice, to different workers (${express})`, async (t) => {
     const one = await site(t, { express });
     const other = await site(t, { express, client: one.client });
     for (const [name, page] of Object.entries(LOGINS)) {
@@ -46,7 +46,7 @@ for (const express of ['express-4', 'express']) {
   });
 }
 
-test("the twins' id depends on the secret of express-session", async (t) => {
+test('the derived id depends on the secret of express-session', async (t) => {
   const ids = [];
   for (const secret of ['one', 'one', ['one', 'older'], 'other']) {
     const { store, browser } = await site(t, { middleware: { secret } });
@@ -59,7 +59,7 @@ test("the twins' id depends on the secret of express-session", async (t) => {
   assert.deepEqual(ids.map((id) => id === ids[0]), [true, true, true, false]);
 });
 
-test('a login keeps the id that the page has seen or sent, and then has no twins', async (t) => {
+test('a login keeps the id that the page has seen or sent, and then derives none', async (t) => {
   const made = await site(t);
   let seen;
   const readId = (req) => { seen = req.sessionID; };
@@ -72,7 +72,7 @@ test('a login keeps the id that the page has seen or sent, and then has no twins
   }
 });
 
-test('a renewal has no twins, and a login does not join a second factor', async (t) => {
+test('a renewal derives no id, and a login does not join a second factor', async (t) => {
   const made = await site(t);
   const ana = await made.after(login('ana'));
   const [, second] = await sendTwice(made, made, ana, renew, true);
@@ -84,7 +84,7 @@ test('a renewal has no twins, and a login does not join a second factor', async 
   assert.deepEqual([await owner.run(read), await thief.run(read)], [{ ...ANA, factor: true }, ANA]);
 });
 
-test("a twin is refused by a revocation, but not by its twin's", async (t) => {
+test("a duplicate login is refused by a revocation, but not by the other request's", async (t) => {
   const made = await site(t, { warn() {} });
   const endOthers = inTurn(login('ana'), (req) => made.store.endOtherDevices(req));
   const twice = async (page, meanwhile) => {
@@ -118,7 +118,7 @@ test('a password change that is sent twice keeps one device, in any order', asyn
   }
 });
 
-test('without a twin, reauth begins a new session unless the login has ended', async (t) => {
+test('without a duplicate, reauth starts a new session unless the login has ended', async (t) => {
   const sessions = new Sessions({ client: await connect(t), namespace: 'shop' });
   for (const [overtake, wanted] of [[(other) => other.reauth(), 'ok'],
     [(other) => other.reauth().then(() => other.logout({ keepData: true })), 'NOSESSION']]) {
@@ -149,7 +149,7 @@ test('after a login as another user, the old id starts no session', async (t) =>
   assert.deepEqual([await owner.run(read), await made.store.length()], [ANA, 1]);
 });
 
-test('a login that begins a new session replaces the old id, and has twins', async (t) => {
+test('a login that begins a new session replaces the old id, and derives one', async (t) => {
   const client = await connect(t);
   const sessions = new Sessions({ client, namespace: 'shop', secret: 's' });
   const open = (id) => sessions.open(id, { form: { method: 'POST', url: '/login' } });
@@ -176,7 +176,7 @@ test('a login that begins a new session replaces the old id, and has twins', asy
       const devices = await sessions.devices('ana');
       assert.deepEqual([requests.b.id, devices.length, await startsSession(before.id)],
         [requests.a.id, 1, false], `${user} ${logsOut} ${order}`);
-      assert.ok(devices[0].deadline - devices[0].seen > 10000, "the stand-in's timeout is gone");
+      assert.ok(devices[0].deadline - devices[0].seen > 10000, "the placeholder's timeout is gone");
       await requests.a.logout();
       assert.ok(await startsSession(before.id), 'the login has ended');
       assert.ok(await startsSession(requests.b.id), 'a plain logout replaces no id');
@@ -186,7 +186,7 @@ test('a login that begins a new session replaces the old id, and has twins', asy
 
 const skip = parseInt(process.versions.node) < 20 && 'Fastify 5 needs Node 20';
 
-test("Fastify: Passport's login, and a login after regenerate, have twins", { skip }, async (t) => {
+test("Fastify: Passport's login and a login after regenerate derive ids", { skip }, async (t) => {
   const app = (await import('fastify')).default();
   await app.register(cloakroom, { client: await connect(t), namespace: 'shop', secret: 's' });
   const passport = new (await import('@fastify/passport')).Authenticator();
