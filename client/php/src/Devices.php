@@ -81,7 +81,7 @@ trait Devices
     public function whyEnded(): ?Ended
     {
         $session = $this->current();
-        $reply = $session->origin === null ? null : $session->site->call('WHY', $session->origin);
+        $reply = $session->cookieId === null ? null : $session->site->call('WHY', $session->cookieId);
         return $reply ? Users::endedOf($reply) : null;
     }
 

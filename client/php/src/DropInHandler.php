@@ -7,7 +7,7 @@ namespace Cloakroom;
 use Cloakroom\DropIn\Fields;
 use Cloakroom\DropIn\Lock;
 use Cloakroom\DropIn\Records;
-use Cloakroom\DropIn\Request;
+use Cloakroom\DropIn\RequestState;
 use Cloakroom\DropIn\SavePath;
 use Cloakroom\DropIn\Settings;
 use Cloakroom\Internal\Codec;
@@ -32,7 +32,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /** The stored sessions. With fromSavePath(), this is unset until the first call of request(). */
     private Records $records;
     private ?SavePath $path = null;
-    private ?Request $request = null;
+    private ?RequestState $request = null;
     private readonly ?RequestStart $processStart;
     private ?RequestStart $start = null;
     private ?Lock $lock = null;
@@ -85,7 +85,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     {
         $this->request()->discardCopy();
         if ($this->start === null && !self::isRegenerating()) {
-            $this->request = new Request($this->records, new RequestStart(hrtime(true)));
+            $this->request = new RequestState($this->records, new RequestStart(hrtime(true)));
         }
         return true;
     }
@@ -253,7 +253,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     }
 
     /** Returns the current request's state. A worker may reuse its handler, and a page may change the save path. */
-    private function request(): Request
+    private function request(): RequestState
     {
         if ($this === self::$ofSavePath && $this->path?->text !== session_save_path()) {
             $path = new SavePath(session_save_path());
@@ -262,7 +262,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         }
         $start = RequestStart::current($this->processStart);
         if ($this->request === null || $start !== $this->start) {
-            $this->request = new Request($this->records, $this->start = $start);
+            $this->request = new RequestState($this->records, $this->start = $start);
         }
         return $this->request;
     }
@@ -340,7 +340,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         require_once __DIR__ . '/DropIn/Fields.php';
         require_once __DIR__ . '/DropIn/Read.php';
         require_once __DIR__ . '/DropIn/Records.php';
-        require_once __DIR__ . '/DropIn/Request.php';
+        require_once __DIR__ . '/DropIn/RequestState.php';
         require_once __DIR__ . '/DropIn/Settings.php';
         require_once __DIR__ . '/Internal/Connection.php';
         require_once __DIR__ . '/Internal/PhpRedis.php';

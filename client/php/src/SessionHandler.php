@@ -16,7 +16,7 @@ use Cloakroom\Native\Caller;
 use Cloakroom\Native\Format;
 use Cloakroom\Native\Request;
 use Cloakroom\Native\SessionKeys;
-use Cloakroom\Native\Visit;
+use Cloakroom\Native\RequestState;
 use Cloakroom\Symfony\Bags;
 use Cloakroom\Symfony\HandlerBase;
 use Cloakroom\Symfony\Tokens;
@@ -37,7 +37,7 @@ require_once __DIR__ . '/Native/AfterDestructors.php';
 require_once __DIR__ . '/Native/Caller.php';
 require_once __DIR__ . '/Native/Cookie.php';
 require_once __DIR__ . '/Native/Request.php';
-require_once __DIR__ . '/Native/Visit.php';
+require_once __DIR__ . '/Native/RequestState.php';
 require_once __DIR__ . '/Symfony/Bags.php';
 require_once __DIR__ . '/Symfony/HandlerBase.php';
 // RequestStart may already have been loaded by the prepend.php of another copy of this package.
@@ -144,20 +144,20 @@ final class SessionHandler extends HandlerBase implements
     /** Atomically adds to the integer `$_SESSION[$key]`, or to Symfony's attribute of that name. */
     public function increment(string $key, int $amount = 1): int
     {
-        [$visit, $field] = [$this->opened(), $key];
+        [$state, $field] = [$this->opened(), $key];
         $values = &$_SESSION;
         if (isset($values[Bags::ATTRIBUTES]) && !isset($values[$key])) {
             $values = &$values[Bags::ATTRIBUTES];
             $field = Bags::ATTRIBUTES . "/$key";
         }
-        $sum = $visit->increment($field, $values[$key] ?? null, $amount);
+        $sum = $state->increment($field, $values[$key] ?? null, $amount);
         return $values[$key] = $sum ?? ($values[$key] ?? 0) + $amount;
     }
 
     /** @internal */
-    public function visit(): ?Visit
+    public function requestState(): ?RequestState
     {
-        return $this->request()->visit;
+        return $this->request()->state;
     }
 
     public function open(mixed $path, mixed $name): bool
@@ -172,10 +172,10 @@ final class SessionHandler extends HandlerBase implements
     // phpcs:ignore PSR1.Methods.CamelCapsMethodName
     public function create_sid(): string
     {
-        [$caller, $visit] = [Caller::find(), $this->request->visit];
+        [$caller, $state] = [Caller::find(), $this->request->state];
         return match (true) {
-            $caller->regenerates() && $visit => $visit->idChange()->makeId(),
-            $caller->starts() => $visit?->id() ?? Ids::make(),
+            $caller->regenerates() && $state => $state->idChange()->makeId(),
+            $caller->starts() => $state?->id() ?? Ids::make(),
             default => $this->request->createdId = Ids::make(),
         };
     }
@@ -187,9 +187,9 @@ final class SessionHandler extends HandlerBase implements
             // Outside of session_start(), PHP calls validateId() only to check a new id for collisions.
             return !$caller->regenerates() && $caller !== Caller::CreateId && $this->byId()->exists($id);
         }
-        $visit = $this->request->visit = $this->request->find($id);
+        $state = $this->request->state = $this->request->find($id);
         // Defer errors to read(), because PHP would respond to an exception here by sending a new cookie.
-        return $visit->failure !== null || $visit->id() === $id || $visit->hasOldKey;
+        return $state->failure !== null || $state->id() === $id || $state->hasOldKey;
     }
 
     public function read(#[\SensitiveParameter] mixed $id): string
@@ -204,18 +204,18 @@ final class SessionHandler extends HandlerBase implements
         }
         $this->request->takeId($id);
         if ($caller !== Caller::Invalidate) {
-            $this->request->visit->allowLogin();
+            $this->request->state->allowLogin();
         }
         return '';
     }
 
     public function write(#[\SensitiveParameter] mixed $id, mixed $data): bool
     {
-        [$visit, $caller] = [$this->request->visit, $this->callerFor($id)];
+        [$state, $caller] = [$this->request->state, $this->callerFor($id)];
         if ($caller === Caller::Application) {
             $this->byId()->write($id, $data);
         } elseif ($caller->regenerates()) {
-            $visit->leaveId(delete: false);
+            $state->leaveId(delete: false);
         } else {
             $this->finish($caller);
         }
@@ -234,30 +234,30 @@ final class SessionHandler extends HandlerBase implements
 
     public function destroy(#[\SensitiveParameter] mixed $id): bool
     {
-        $visit = $id === session_id() ? $this->request->visits[$id] ?? null : null;
-        if ($visit === null) {
+        $state = $id === session_id() ? $this->request->states[$id] ?? null : null;
+        if ($state === null) {
             if ($id === $this->request->firstLogin?->id) {
                 $this->request->firstLogin->login()->beforeOwnEnd();
             }
             $this->site->destroy($id);
         } elseif (Caller::find()->regenerates()) {
-            $visit->leaveId(delete: true);
+            $state->leaveId(delete: true);
         } else {
-            $visit->destroy();
+            $state->destroy();
         }
         return true;
     }
 
     public function close(): bool
     {
-        if ($this->request->visit?->stateAtShutdown !== null) {
+        if ($this->request->state?->snapshotAtShutdown !== null) {
             return true;
         }
         $caller = Caller::find();
         if ($caller === Caller::Close || $caller->starts()) {
             $this->request->givenId = null;
-            if ($this->request->visit?->open) {
-                $this->request->visit->abort();
+            if ($this->request->state?->open) {
+                $this->request->state->abort();
             }
             $this->request->releaseOutput();
         } elseif ($caller === Caller::Destroy && !ob_get_length()) {
@@ -277,22 +277,22 @@ final class SessionHandler extends HandlerBase implements
         $request = $this->request;
         $madeByPhp = $id !== $request->givenId;
         $request->givenId = null;
-        $visit = $request->visit ??= $madeByPhp ? $request->newVisit(null) : $request->find($id);
-        if ($madeByPhp && !$visit->session->isStored()) {
-            $visit->session->id = $id;
+        $state = $request->state ??= $madeByPhp ? $request->newState(null) : $request->find($id);
+        if ($madeByPhp && !$state->session->isStored()) {
+            $state->session->id = $id;
             if (ini_get('redis.session.locking_enabled')) {
                 error_log('Cloakroom: redis.session.locking_enabled is ignored: only DropInHandler takes locks');
             }
         }
         try {
-            $visit->start($id, $request->headers);
+            $state->start($id, $request->headers);
         } catch (StoreException $e) {
             Tokens::keepAfterFailedRead();
             throw $e;
         }
-        $request->visits[$id] = $visit;
-        if ($visit->chooseIds && $visit->cookie->canSend()) {
-            $request->holdOutput($this->buffer);
+        $request->states[$id] = $state;
+        if ($state->chooseIds && $state->cookie->canSend()) {
+            $request->bufferOutput($this->buffer);
         }
         $this->lastSave ??= new AfterDestructors($this->saveAfterDestructors(...));
         // The `php_serialize` format replaces $_SESSION with the returned data. Other formats merge into it.
@@ -302,18 +302,18 @@ final class SessionHandler extends HandlerBase implements
     /** Identifies who called the handler. PHP only writes its open session, so other ids come from the application. */
     private function callerFor(string $id): Caller
     {
-        $isOpen = $id === $this->request->visit?->phpId && session_status() === PHP_SESSION_ACTIVE;
+        $isOpen = $id === $this->request->state?->phpId && session_status() === PHP_SESSION_ACTIVE;
         return $isOpen ? Caller::find() : Caller::Application;
     }
 
     /** Saves and closes the session. At the end of the script, it stays open so that destructors can change it. */
     private function finish(Caller $caller): void
     {
-        $visit = $this->request->visit;
-        if ($visit->open || ($visit->stateAtShutdown !== null && $visit->state() !== $visit->stateAtShutdown)) {
+        $state = $this->request->state;
+        if ($state->open || ($state->snapshotAtShutdown !== null && $state->snapshot() !== $state->snapshotAtShutdown)) {
             $this->save($caller === Caller::Shutdown);
-            $visit->open = $caller === Caller::Shutdown;
-            $visit->stateAtShutdown = $visit->open ? $visit->state() : null;
+            $state->open = $caller === Caller::Shutdown;
+            $state->snapshotAtShutdown = $state->open ? $state->snapshot() : null;
         }
     }
 
@@ -323,16 +323,16 @@ final class SessionHandler extends HandlerBase implements
      */
     private function saveAfterDestructors(): void
     {
-        $visit = $this->request->visit;
-        if (!$visit?->open) {
+        $state = $this->request->state;
+        if (!$state?->open) {
             return;
         }
-        $state = $visit->state();
-        $visit->open = false;
-        if ($state !== $visit->stateAtShutdown) {
+        $snapshot = $state->snapshot();
+        $state->open = false;
+        if ($snapshot !== $state->snapshotAtShutdown) {
             $this->save(atShutdown: true);
         }
-        $visit->stateAtShutdown = $state;
+        $state->snapshotAtShutdown = $snapshot;
     }
 
     private function byId(): ById
@@ -353,9 +353,9 @@ final class SessionHandler extends HandlerBase implements
     /** Saves the session. An uncaught error results in the status 500. */
     private function save(bool $atShutdown): void
     {
-        $this->request->visit->open = false;
+        $this->request->state->open = false;
         try {
-            $this->request->visit->save();
+            $this->request->state->save();
         } catch (\Throwable $e) {
             if ($atShutdown) {
                 Request::fail();
@@ -379,23 +379,23 @@ final class SessionHandler extends HandlerBase implements
         return $this->request;
     }
 
-    private function opened(): Visit
+    private function opened(): RequestState
     {
-        $visit = $this->visit();
-        return $visit?->open ? $visit : throw new \LogicException('The session is not open');
+        $state = $this->requestState();
+        return $state?->open ? $state : throw new \LogicException('The session is not open');
     }
 
     private function current(): Session
     {
         $this->beforeDeviceCall?->__invoke();
-        $visit = $this->visit();
-        $visit?->saveLogin();
-        return $visit->session ?? new Session($this->site);
+        $state = $this->requestState();
+        $state?->saveLogin();
+        return $state->session ?? new Session($this->site);
     }
 
     private function loaded(): ?Session
     {
-        return $this->visit()?->session;
+        return $this->requestState()?->session;
     }
 
     private function beforeRevoking(string $user): void
@@ -409,11 +409,11 @@ final class SessionHandler extends HandlerBase implements
 
     private function afterUpdate(array $changes): void
     {
-        $this->request->visit->afterUpdate($changes);
+        $this->request->state->afterUpdate($changes);
     }
 
     private function clear(): void
     {
-        $this->request->visit->clear();
+        $this->request->state->clear();
     }
 }

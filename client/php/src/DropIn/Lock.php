@@ -17,7 +17,7 @@ final class Lock
     private readonly string $owner;
     private readonly int $seconds;
     /** Whether this request may be holding the lock. */
-    private bool $isHeld = false;
+    private bool $isOwned = false;
     private bool $isReadOnly = false;
 
     public function __construct(private readonly Records $records, #[\SensitiveParameter] public readonly string $id)
@@ -36,7 +36,7 @@ final class Lock
         $retries = (int) Settings::get('lock_retries') ?: ($isVersion5 ? 10 : 100);
         $microseconds = (int) Settings::get('lock_wait_time') ?: ($isVersion5 ? 2000 : 20000);
         try {
-            for ($this->claim(); !$this->isHeld && $retries-- !== 0; $this->claim()) {
+            for ($this->tryToTake(); !$this->isOwned && $retries-- !== 0; $this->tryToTake()) {
                 usleep(max(0, $microseconds));
             }
         } catch (StoreException $e) {
@@ -47,8 +47,8 @@ final class Lock
             error_log("Cloakroom: redis.session.locking_enabled is ignored: $reason");
             return true;
         }
-        $this->isReadOnly = !$this->isHeld;
-        if ($this->isHeld) {
+        $this->isReadOnly = !$this->isOwned;
+        if ($this->isOwned) {
             return true;
         }
         $setting = Settings::get('lock_failure_readonly');
@@ -62,7 +62,7 @@ final class Lock
 
     public function allowsWrite(): bool
     {
-        if ($this->isHeld && (int) Settings::get('lock_expire') && $this->hasExpired()) {
+        if ($this->isOwned && (int) Settings::get('lock_expire') && $this->hasExpired()) {
             $this->isReadOnly = true;
             trigger_error('Cloakroom: Session lock expired', E_USER_WARNING);
         }
@@ -73,27 +73,27 @@ final class Lock
     public function release(): void
     {
         try {
-            $this->isHeld && $this->delete();
+            $this->isOwned && $this->delete();
         } catch (StoreException $e) {
             error_log("Cloakroom: a session stays locked for up to $this->seconds s: {$e->getMessage()}");
         }
-        $this->isHeld = false;
+        $this->isOwned = false;
     }
 
     /** Takes the lock if it is free, and returns its previous owner. This is safe to retry after a lost reply. */
-    private function claim(): ?string
+    private function tryToTake(): ?string
     {
-        $words = ['SET', $this->key, $this->owner, 'NX', 'GET', 'EX', $this->seconds];
+        $args = ['SET', $this->key, $this->owner, 'NX', 'GET', 'EX', $this->seconds];
         $expected = fn (mixed $reply): ?bool => $reply === null ? null : $reply === $this->owner;
-        $previous = $this->records->connection->callWithRetry($words, $expected);
-        $this->isHeld = $previous === null || $previous === $this->owner;
+        $previous = $this->records->connection->callWithRetry($args, $expected);
+        $this->isOwned = $previous === null || $previous === $this->owner;
         return $previous;
     }
 
     private function hasExpired(): bool
     {
         try {
-            return $this->claim() !== $this->owner;
+            return $this->tryToTake() !== $this->owner;
         } catch (StoreException $e) {
             return $e->is('OOM') ? false : throw $e;
         }
@@ -107,8 +107,8 @@ final class Lock
         } catch (StoreException $e) {
             // If the account may not run the atomic release, fall back to expiring the lock with SET.
             $e->is('NOPERM', 'ERR') || throw $e;
-            $this->claim();
-            $this->isHeld && $connection->call(['SET', $this->key, $this->owner, 'XX', 'PXAT', 1]);
+            $this->tryToTake();
+            $this->isOwned && $connection->call(['SET', $this->key, $this->owner, 'XX', 'PXAT', 1]);
         }
     }
 }

@@ -65,9 +65,9 @@ final class Records
         ?int $idle = null,
         ?int $seen = null,
     ): ?string {
-        $words = ['IDLE', $idle ?? self::lifetime(), ...$options];
+        $args = ['IDLE', $idle ?? self::lifetime(), ...$options];
         $optional = $seen === null ? [] : ['SEEN' => [$seen]];
-        return $this->call('SESSION.SAVE', $this->storedId($id), $words, $optional)[1] ?? null;
+        return $this->call('SESSION.SAVE', $this->storedId($id), $args, $optional)[1] ?? null;
     }
 
     /**
@@ -81,8 +81,8 @@ final class Records
         #[\SensitiveParameter] string $id,
         array $options,
     ): ?string {
-        $words = ['IDLE', self::lifetime(), ...$this->label($user), ...$options];
-        return $this->call('SESSION.SAVE', $this->storedId($id), $words, [], $start, $user)[1] ?? null;
+        $args = ['IDLE', self::lifetime(), ...$this->label($user), ...$options];
+        return $this->call('SESSION.SAVE', $this->storedId($id), $args, [], $start, $user)[1] ?? null;
     }
 
     public function destroy(#[\SensitiveParameter] string $id): void
@@ -170,13 +170,13 @@ final class Records
         $left = $old->secondsLeft($id);
         $idle = $left < 0 ? self::lifetime() : max(1, min($left, self::MAX_SECONDS));
         try {
-            $words = [...$this->label($this->userOf($fields)), 'AUTHAT', $old->takeover->since];
-            array_push($words, ...(new Read($id))->changesTo($fields));
-            $isSettled = $this->save($id, ['NX', ...$words], $idle) || $this->find($id)->handle;
+            $args = [...$this->label($this->userOf($fields)), 'AUTHAT', $old->takeover->since];
+            array_push($args, ...(new Read($id))->changesTo($fields));
+            $isSettled = $this->save($id, ['NX', ...$args], $idle) || $this->find($id)->handle;
             // The server rejects an NX write to a recently ended id. If the phpredis key still exists, retry without
             // NX: the id must have ended in another namespace, because a logout in this one deletes that key first.
             if (!$isSettled && $old->read($id)) {
-                $this->save($id, $words, $idle);
+                $this->save($id, $args, $idle);
             }
         } catch (\Throwable $e) {
             $old->giveUp($e);
@@ -205,11 +205,11 @@ final class Records
             // phpredis returns false for the elements that it has not received.
             return \is_string(end($elements)) || throw new StoreException('The reply is incomplete');
         };
-        $words = [$command, $this->namespace, $id, ...$options];
+        $args = [$command, $this->namespace, $id, ...$options];
         if ($start && $user !== '') {
-            $start->send($this->connection, $words, $user, $expected);
+            $start->send($this->connection, $args, $user, $expected);
         } else {
-            $this->connection->callWithRetry($words, $expected, null, $optional);
+            $this->connection->callWithRetry($args, $expected, null, $optional);
         }
         return $elements;
     }

@@ -45,16 +45,16 @@ final class Connection
      * The application shares the connection, and may have left a reply unread. So unless `$expected` recognizes the
      * reply, an ECHO checks that replies and commands are in step.
      *
-     * @param list<string|int> $words
+     * @param list<string|int> $args
      * @param (\Closure(mixed): ?bool)|null $expected validates the reply. If it returns null, the reply is accepted
      *     unless the connection may be out of sync.
      * @param (\Closure(): int)|null $age computes the AUTHAGE value just before each attempt
      * @param array<string, list<int>> $optional options with their arguments. If an older server does not know one, the
      *     command is sent again without it.
      */
-    public function call(array $words, ?\Closure $expected = null, ?\Closure $age = null, array $optional = []): mixed
+    public function call(array $args, ?\Closure $expected = null, ?\Closure $age = null, array $optional = []): mixed
     {
-        $all = $words;
+        $all = $args;
         foreach ($optional as $name => $arguments) {
             \array_push($all, $name, ...$arguments);
         }
@@ -77,32 +77,32 @@ final class Connection
             throw $e instanceof StoreException ? $e : new StoreException($e->getMessage(), $e);
         }
         if ($isUnknown) {
-            return $this->call($words, $expected, $age, array_diff_key($optional, [$reply->unknownOption() => 0]));
+            return $this->call($args, $expected, $age, array_diff_key($optional, [$reply->unknownOption() => 0]));
         }
-        return $reply instanceof StoreException ? throw self::withoutIds($reply, $words) : $reply;
+        return $reply instanceof StoreException ? throw self::withoutIds($reply, $args) : $reply;
     }
 
     /**
      * Sends an idempotent command, and sends it again if its outcome is unknown.
      *
-     * @param list<string|int> $words
+     * @param list<string|int> $args
      * @param (\Closure(mixed): ?bool)|null $expected as for call()
      * @param array<string, list<int>> $optional as for call()
      */
     public function callWithRetry(
-        array $words,
+        array $args,
         ?\Closure $expected = null,
         ?\Closure $age = null,
         array $optional = [],
     ): mixed {
         try {
-            return $this->call($words, $expected, $age, $optional);
+            return $this->call($args, $expected, $age, $optional);
         } catch (StoreException $e) {
             $e->is('', 'UNCERTAIN') || throw $e;
         }
         // With NOREUSE, SESSION.ROTATE would fail if its first attempt has taken effect.
         unset($optional['NOREUSE']);
-        return $this->call($words, $expected, $age, $optional);
+        return $this->call($args, $expected, $age, $optional);
     }
 
     /**
@@ -127,27 +127,27 @@ final class Connection
      */
     public static function pairs(string $option, array $pairs): array
     {
-        $words = $pairs ? [$option, \count($pairs)] : [];
+        $args = $pairs ? [$option, \count($pairs)] : [];
         foreach ($pairs as $name => $value) {
-            array_push($words, $name, $value);
+            array_push($args, $name, $value);
         }
-        return $words;
+        return $args;
     }
 
     /**
      * Removes session ids from an error. Unlike Cloakroom, Redis quotes the arguments of an unknown session command.
      *
-     * @param list<string|int> $words
+     * @param list<string|int> $args
      */
-    private static function withoutIds(StoreException $error, array $words): StoreException
+    private static function withoutIds(StoreException $error, array $args): StoreException
     {
         $reply = $error->getMessage();
-        $secrets = array_filter($words, static fn ($word): bool => \strlen("$word") >= self::TOKEN_BYTES_MIN);
+        $secrets = array_filter($args, static fn ($word): bool => \strlen("$word") >= self::TOKEN_BYTES_MIN);
         $message = str_replace($secrets, '(redacted)', explode(', with args', $reply)[0]);
         if (preg_match('/^ERR unknown command .SESSION\./i', $reply)) {
-            $message = str_contains($reply, 'with: (redacted)') || \in_array($words[0], self::NEWER, true)
+            $message = str_contains($reply, 'with: (redacted)') || \in_array($args[0], self::NEWER, true)
                 ? "$message: this store needs a newer Cloakroom server"
-                : "ERR this is not a Cloakroom server: it has no $words[0]. "
+                : "ERR this is not a Cloakroom server: it has no $args[0]. "
                     . 'Connect the session store to cloakroom-server instead of Redis or Valkey';
         }
         return $message === $reply ? $error : new StoreException($message);

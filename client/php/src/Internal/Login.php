@@ -25,7 +25,7 @@ final class Login
      *     fields and the updated fields at the last isLive().
      */
     private ?array $checked = null;
-    private ?Twin $twin = null;
+    private ?DuplicateLogin $twin = null;
 
     public function __construct(private readonly Session $session)
     {
@@ -35,21 +35,21 @@ final class Login
      * Returns the id under which a form that is sent twice logs in as one device, or null if it can have no twins.
      * Only a request that has checked a credential may ask.
      */
-    public function twinId(string $user, bool $isReauth = false): ?string
+    public function derivedId(string $user, bool $isReauth = false): ?string
     {
-        $this->twin = Twin::of($this->session, $user, $isReauth);
+        $this->twin = DuplicateLogin::of($this->session, $user, $isReauth);
         return $this->twin?->id;
     }
 
     /**
      * Logs in under `$id`, and invalidates all earlier ids. The current id may be reused only if this request generated
-     * it for an anonymous session. In place of a twinId(), the session may get a random id.
+     * it for an anonymous session. In place of a derivedId(), the session may get a random id.
      *
      * @param array<mixed> $data
      */
-    public function store(string $user, array $data, #[\SensitiveParameter] string $id): void
+    public function logIn(string $user, array $data, #[\SensitiveParameter] string $id): void
     {
-        $this->logIn($user, $data, $id, $this->authAt ?? $this->session->start);
+        $this->store($user, $data, $id, $this->authAt ?? $this->session->start);
     }
 
     /**
@@ -63,7 +63,7 @@ final class Login
         if ($this->session->user === '') {
             $this->session->renewal()->renew($data, $id);
         } else {
-            $this->logIn($this->session->user, $data, $id, null);
+            $this->store($this->session->user, $data, $id, null);
         }
     }
 
@@ -71,13 +71,13 @@ final class Login
      * Prepares a login that leaves the session anonymous, as at a guard that does not own it. If another request has
      * just replaced the id, the form may have been sent twice, so this one begins a session of its own.
      */
-    public function asVisitor(): void
+    public function prepareAnonymousLogin(): void
     {
         $session = $this->session;
         if ($session->state === State::Anonymous && $session->site->justReplaced($session->id) !== null) {
             $session->reset();
         }
-        $session->keepsCookie = false;
+        $session->cookieWasReplaced = false;
     }
 
     /**
@@ -107,7 +107,7 @@ final class Login
         if ($this->ended === null && $session->user !== '') {
             $this->ended = $this->isLive() ? null : true;
         }
-        return $this->ended || $session->first?->login()->hasEnded();
+        return $this->ended || $session->firstLogin?->login()->hasEnded();
     }
 
     /** Notes the session's concurrent changes before a logout, in case the request logs in again with stale data. */
@@ -152,16 +152,16 @@ final class Login
     /** Allows a new login after an ended one, because the framework has authenticated the user again. */
     public function allow(): void
     {
-        [$this->ended, $this->session->first] = [false, null];
+        [$this->ended, $this->session->firstLogin] = [false, null];
     }
 
     /** Allows a logged-out session to log in again under the same id. Returns false on servers before 0.4.0. */
     public function forgetLogout(): bool
     {
         $session = $this->session;
-        $words = ['SESSION.SAVE', $session->site->namespace, $session->id, 'XX', 'RESTART'];
+        $args = ['SESSION.SAVE', $session->site->namespace, $session->id, 'XX', 'RESTART'];
         try {
-            return (bool) $session->site->connection->call($words);
+            return (bool) $session->site->connection->call($args);
         } catch (StoreException $e) {
             return $e->is('ERR') ? false : throw $e;
         }
@@ -171,7 +171,7 @@ final class Login
      * @param array<mixed> $data
      * @param RequestStart|int|null $since from when a revocation refuses the login, if it continues the session
      */
-    private function logIn(
+    private function store(
         string $user,
         array $data,
         #[\SensitiveParameter] string $id,
@@ -246,7 +246,7 @@ final class Login
                 $session->site->destroy($old, isOwn: true);
             } elseif (!in_array($session->user, ['', $user, $session->userRead], true)) {
                 // End the session, or the browser would stay logged in as a user that the page only set temporarily.
-                $session->destroy();
+                $session->logOut();
             }
         }
     }
@@ -261,7 +261,7 @@ final class Login
         $session = $this->session;
         $source = new self(clone $session);
         $source->checked = $this->checked;
-        $source = $session->user === '' && $this->checked === null ? $session->first?->login() : $source;
+        $source = $session->user === '' && $this->checked === null ? $session->firstLogin?->login() : $source;
         // Read the old session before the new one can evict it, and again afterwards to catch a concurrent update.
         $isLive = $source?->session->user === $user && $source->isLive();
         if ($isLive || !$this->secrets || !(new Remembered($session))->logIn($this->secrets, $user, $data, $id)) {
@@ -302,7 +302,7 @@ final class Login
             return false;
         }
         if ($now->version > $session->seen) {
-            $session->noteUpdates();
+            $session->loadUpdates();
         }
         $this->checked = [$session->user, $session->fields(), $now->fields(), $session->updated];
         return true;

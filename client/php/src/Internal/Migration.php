@@ -38,10 +38,10 @@ final class Migration
         if (($user = $site->userOf($data)) === '') {
             // A session that looks anonymous may contain an undetected login. Migrate it with SESSION.SAVE, the only
             // command that rejects such a session after SESSION.REVOKEALL.
-            $words = ['SESSION.SAVE', $site->namespace, $id, 'NX', 'IDLE', $session->lifetime(), ...$site->meta()];
+            $args = ['SESSION.SAVE', $site->namespace, $id, 'NX', 'IDLE', $session->lifetime(), ...$site->meta()];
             $fields = $session->draft($id, '', $data)->changesFrom(new Record(), $site->codec);
             try {
-                $site->connection->callWithRetry([...$words, 'AUTHAT', $since, ...$fields]);
+                $site->connection->callWithRetry([...$args, 'AUTHAT', $since, ...$fields]);
                 return;
             } catch (StoreException $e) {
                 // Servers before 0.4.0 lack SESSION.SAVE.

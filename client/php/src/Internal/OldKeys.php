@@ -87,9 +87,9 @@ final class OldKeys
         }
         $seconds = min($lifetime + self::STAGE_SECONDS, Site::MAX_SECONDS);
         $this->connection->call(['SET', $this->mark($id), 1, 'EX', $seconds]);
-        $words = ['SESSION.PUT', $this->namespace, $this->markId($id), '', 'NX', 'IDLE', $seconds, 'ABS', $seconds];
+        $args = ['SESSION.PUT', $this->namespace, $this->markId($id), '', 'NX', 'IDLE', $seconds, 'ABS', $seconds];
         try {
-            $this->store->callWithRetry($words);
+            $this->store->callWithRetry($args);
         } catch (StoreException $e) {
             $e->is('QUOTA', 'NOSESSION') ? $this->delete($id) : throw $e;
         }

@@ -29,9 +29,9 @@ final class PhpRedis
     /**
      * Returns an error reply as a StoreException, and throws if the connection fails.
      *
-     * @param list<string|int> $words
+     * @param list<string|int> $args
      */
-    public function send(array $words, ?\Closure $age = null): mixed
+    public function send(array $args, ?\Closure $age = null): mixed
     {
         if ($this->settings?->pending || !$this->isConnected()) {
             $this->restore();
@@ -39,17 +39,17 @@ final class PhpRedis
             $this->settings = self::$known[$this->redis] = new PhpRedisSettings($this->redis);
         }
         // phpredis 5 reconnects in the middle of a reply, and then waits forever for the rest of a string.
-        $mayHang = \in_array($words[0], self::WITH_STRINGS, true) && (int) phpversion('redis') < 6;
+        $mayHang = \in_array($args[0], self::WITH_STRINGS, true) && (int) phpversion('redis') < 6;
         if (!$mayHang || !$this->settings?->complete || !\defined('Redis::OPT_MAX_RETRIES')) {
-            return $this->exchange($words, $age);
+            return $this->exchange($args, $age);
         }
         try {
-            return $this->exchangeWithoutReconnect($words, $age);
+            return $this->exchangeWithoutReconnect($args, $age);
         } catch (\RedisException $e) {
             // Reconnect and retry, as the server may have closed an idle connection. An ECHO is not retried, because
             // its purpose is to check the old connection.
-            $this->isConnected() || $words[0] === 'ECHO' ? throw $e : $this->restore();
-            return $this->exchangeWithoutReconnect($words, $age);
+            $this->isConnected() || $args[0] === 'ECHO' ? throw $e : $this->restore();
+            return $this->exchangeWithoutReconnect($args, $age);
         }
     }
 
@@ -71,28 +71,28 @@ final class PhpRedis
         }
     }
 
-    /** @param list<string|int> $words */
-    private function exchangeWithoutReconnect(array $words, ?\Closure $age): mixed
+    /** @param list<string|int> $args */
+    private function exchangeWithoutReconnect(array $args, ?\Closure $age): mixed
     {
         $retries = $this->redis->getOption(\Redis::OPT_MAX_RETRIES);
         $this->redis->setOption(\Redis::OPT_MAX_RETRIES, 0);
         try {
-            return $this->exchange($words, $age);
+            return $this->exchange($args, $age);
         } finally {
             $this->redis->setOption(\Redis::OPT_MAX_RETRIES, $retries);
         }
     }
 
-    /** @param list<string|int> $words */
-    private function exchange(array $words, ?\Closure $age): mixed
+    /** @param list<string|int> $args */
+    private function exchange(array $args, ?\Closure $age): mixed
     {
         $redis = $this->redis;
         $timeout = $redis->getReadTimeout() ?: (float) ini_get('default_socket_timeout');
         $redis->clearLastError();
         $start = hrtime(true);
         try {
-            $age && array_push($words, 'AUTHAGE', $age());
-            $reply = $redis->rawCommand(...$words);
+            $age && array_push($args, 'AUTHAGE', $age());
+            $reply = $redis->rawCommand(...$args);
         } catch (\RedisException $e) {
             $error = new StoreException($e->getMessage(), $e);
             return $error->is('') ? throw $e : $error;

@@ -19,22 +19,22 @@ final class Predis
     /**
      * Returns an error reply as a StoreException, and throws if the connection fails.
      *
-     * @param list<string|int> $words
+     * @param list<string|int> $args
      */
-    public function send(array $words, ?\Closure $age = null): mixed
+    public function send(array $args, ?\Closure $age = null): mixed
     {
         $client = $this->client;
         // Use the primary's connection directly, as Predis's replication and Sentinel layers resend commands.
-        $sendsOnce = $age || in_array($words[0], self::NOT_IDEMPOTENT, true);
+        $sendsOnce = $age || in_array($args[0], self::NOT_IDEMPOTENT, true);
         if ($sendsOnce && method_exists($client->getConnection(), 'getMaster')) {
             $client->getConnection()->switchToMaster();
             $client = new Client($client->getConnection()->getMaster());
         }
         if ($age) {
             $client->connect();
-            array_push($words, 'AUTHAGE', $age());
+            array_push($args, 'AUTHAGE', $age());
         }
-        $reply = $client->executeRaw(array_map(strval(...), $words), $failed);
+        $reply = $client->executeRaw(array_map(strval(...), $args), $failed);
         return $failed ? new StoreException($reply) : $reply;
     }
 

@@ -11,7 +11,7 @@ final class Remembered
 {
     /** The login time of a cookie that does not tell when it was issued. Every recorded revocation is later. */
     public const EARLIEST = 1;
-    public const UNTIED_WARNING = 'Cloakroom: a "remember me" cookie is not tied to its device, and can undo a logout';
+    public const UNLINKED_WARNING = 'Cloakroom: a "remember me" cookie is not tied to its device, and can undo a logout';
     private const TAB_PERIOD_SECONDS = 5;
 
     /** Whether an older server, or the account's permissions, have ruled out a command of this object. */
@@ -40,12 +40,12 @@ final class Remembered
     public function issue(int $seconds, #[\SensitiveParameter] ?string $kept = null): ?string
     {
         // The server would count an id that was just replaced as reuse.
-        if ($this->session->id === $this->session->origin && $this->site->justReplaced($this->session->id) !== null) {
+        if ($this->session->id === $this->session->cookieId && $this->site->justReplaced($this->session->id) !== null) {
             throw Session::ended();
         }
-        $words = ['SESSION.REMEMBER', $this->session->id, max(0, min($seconds, Site::MAX_SECONDS))];
-        array_push($words, 'NS', $this->site->namespace, ...($kept === null ? [] : ['SECRET', $kept]));
-        return $this->call($words)['secret'] ?? null;
+        $args = ['SESSION.REMEMBER', $this->session->id, max(0, min($seconds, Site::MAX_SECONDS))];
+        array_push($args, 'NS', $this->site->namespace, ...($kept === null ? [] : ['SECRET', $kept]));
+        return $this->call($args)['secret'] ?? null;
     }
 
     /**
@@ -99,7 +99,7 @@ final class Remembered
      *
      * @param array<mixed> $data
      */
-    public function resume(#[\SensitiveParameter] string $secret, string $user, array $data): bool
+    public function resumeDevice(#[\SensitiveParameter] string $secret, string $user, array $data): bool
     {
         $device = $this->resumed($secret, $user);
         if ($device === null) {
@@ -194,13 +194,13 @@ final class Remembered
         $other = $site->current($idOf($period - 1), $user);
         try {
             if ($other === null) {
-                $session->login()->store($user, $data, $idOf($period));
+                $session->login()->logIn($user, $data, $idOf($period));
             }
         } catch (StoreException $e) {
             $e->is('EXISTS', 'NOSESSION') || throw $e;
             $other = $site->current($idOf($period), $user);
             if ($other === null) {
-                $session->login()->store($user, $data, Ids::make($user));
+                $session->login()->logIn($user, $data, Ids::make($user));
             }
         }
         if ($other !== null) {
@@ -246,13 +246,13 @@ final class Remembered
     }
 
     /**
-     * @param list<string|int> $words
+     * @param list<string|int> $args
      * @return array<mixed> the reply as a map, which is empty for any other reply and for an unavailable command
      */
-    private function call(#[\SensitiveParameter] array $words): array
+    private function call(#[\SensitiveParameter] array $args): array
     {
         try {
-            $reply = $this->site->connection->callWithRetry($words);
+            $reply = $this->site->connection->callWithRetry($args);
         } catch (StoreException $e) {
             $isLacking = $e->is('NOPERM') || preg_match('/^ERR unknown command| on all nodes/', $e->getMessage());
             $this->isUnavailable = $isLacking ? true : throw $e;

@@ -66,7 +66,7 @@ final class Renewal
             return $next;
         }
         // A value that is preserved for old ids must not be one that an update has replaced meanwhile.
-        $session->noteUpdates();
+        $session->loadUpdates();
         return $afterWrite();
     }
 
@@ -91,7 +91,7 @@ final class Renewal
     public function fork(array $data, #[\SensitiveParameter] string $id): bool
     {
         $session = $this->session;
-        $unchanged = $session->user === '' && $session->id === $session->origin && $session->state !== State::Ended
+        $unchanged = $session->user === '' && $session->id === $session->cookieId && $session->state !== State::Ended
             && !$session->differsFrom($session->site->codec->encode($data))
             && ($latest = new Session($session->site))->open($session->id)
             && !$latest->record->differsFrom($session->record);
@@ -179,7 +179,7 @@ final class Renewal
     private function graceSeconds(): int
     {
         $session = $this->session;
-        $isKnown = in_array($session->id, [$session->origin, $session->resumedId], true);
+        $isKnown = in_array($session->id, [$session->cookieId, $session->resumedId], true);
         return $isKnown && $session->user !== '' ? $session->site->grace : 0;
     }
 

@@ -76,19 +76,19 @@ final class RequestStart
     /**
      * Sends a command that logs `$user` in, with the request's age.
      *
-     * @param list<string|int> $words
+     * @param list<string|int> $args
      * @param (\Closure(mixed): ?bool)|null $expected see Connection::call()
      * @param array<string, list<int>> $optional see Connection::call()
      */
     public function send(
         Connection $connection,
-        array $words,
+        array $args,
         string $user,
         ?\Closure $expected = null,
         array $optional = [],
     ): mixed {
         try {
-            return $connection->callWithRetry($words, $expected, fn (): int => $this->age($user), $optional);
+            return $connection->callWithRetry($args, $expected, fn (): int => $this->age($user), $optional);
         } catch (StoreException $e) {
             ($e->is('ERR') && preg_match('/AUTHAGE|unknown option/', $e->getMessage())) || throw self::explained($e);
         }
@@ -97,7 +97,7 @@ final class RequestStart
         $hasRevoked = self::revokedAt($user) > $this->time;
         $authAt = $hasRevoked ? [] : ['AUTHAT', self::timeBefore($this->age($user), $connection)];
         try {
-            return $connection->callWithRetry([...$words, ...$authAt], $expected, null, $optional);
+            return $connection->callWithRetry([...$args, ...$authAt], $expected, null, $optional);
         } catch (StoreException $e) {
             throw self::explained($e);
         }

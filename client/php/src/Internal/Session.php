@@ -35,7 +35,7 @@ final class Session
     /** @var array<true> The fields of earlier updates that this request has not read, as keys. It never writes them. */
     public array $updated = [];
     /** Whether the browser may have a newer cookie, which a new anonymous session must not replace. */
-    public bool $keepsCookie = false;
+    public bool $cookieWasReplaced = false;
     /** The id under which this request has resumed a remembered session. Other tabs may get it too. */
     public ?string $resumedId = null;
     /** The number of concurrent writes detected so far. Any of them may have renewed the session id. */
@@ -51,19 +51,19 @@ final class Session
     private ?Renewal $renewal = null;
 
     /**
-     * @param string|null $origin the id that came with the request
-     * @param self|null $first the logged-in session that the request used before it switched sessions
+     * @param string|null $cookieId the id that came with the request
+     * @param self|null $firstLogin the logged-in session that the request used before it switched sessions
      */
     public function __construct(
         public readonly Site $site,
-        public readonly ?string $origin = null,
-        public ?self $first = null,
+        public readonly ?string $cookieId = null,
+        public ?self $firstLogin = null,
         ?RequestStart $start = null,
     ) {
         $this->state = State::New;
         $this->start = $start ?? new RequestStart(hrtime(true));
         $this->record = new Record();
-        $this->id = $origin === null ? Ids::make() : '';
+        $this->id = $cookieId === null ? Ids::make() : '';
     }
 
     public function login(): Login
@@ -97,7 +97,7 @@ final class Session
             $reply = $isLate ? null : $this->site->call('GET', $id, $options, $expected);
         }
         if ($reply === null) {
-            $this->reset(keepsCookie: $isLate);
+            $this->reset(cookieWasReplaced: $isLate);
             return false;
         }
         $record ?? throw new StoreException('The reply is incomplete');
@@ -141,7 +141,7 @@ final class Session
     }
 
     /** Adds the updates since the version `$seen` to `$updated`. */
-    public function noteUpdates(): void
+    public function loadUpdates(): void
     {
         [$this->seen, $updated] = $this->site->users()->updatedSince($this->id, $this->seen) ?? [$this->seen, []];
         $this->updated += $updated;
@@ -152,7 +152,7 @@ final class Session
     {
         $this->record->fields = Changes::apply($this->record->fields, $changes);
         $this->version++;
-        $this->noteUpdates();
+        $this->loadUpdates();
         $this->updated = array_diff_key($this->updated, $changes);
     }
 
@@ -175,7 +175,7 @@ final class Session
      */
     public function commit(array $data): void
     {
-        if ($this->state === State::New && !$this->keepsCookie) {
+        if ($this->state === State::New && !$this->cookieWasReplaced) {
             $this->create($this->id, '', $data);
         } elseif ($this->state !== State::New && $this->state !== State::Ended) {
             $fields = $this->site->codec->encode($data);
@@ -183,7 +183,7 @@ final class Session
                 $this->update($this->recordOf($this->id, $this->user, $fields, $this->record->grace), $this->user);
             }
         }
-        $this->followLifetime();
+        $this->fitLifetime();
         // Another tab may have replaced a resumed id since. Its cookie must then stay.
         if ($this->id === $this->resumedId && $this->isCurrent() && !$this->site->current($this->id, $this->user)) {
             $this->state = State::Superseded;
@@ -191,7 +191,7 @@ final class Session
     }
 
     /** Updates the session's timeouts if the configured lifetime has changed. Returns whether it now expires later. */
-    public function followLifetime(): bool
+    public function fitLifetime(): bool
     {
         [$times, $this->times] = [$this->times, null];
         if ($times === null || $this->state === State::Ended) {
@@ -220,7 +220,7 @@ final class Session
      *
      * @param array<mixed> $data
      */
-    public function logout(array $data): void
+    public function removeUser(array $data): void
     {
         $this->site->oldKeys?->delete($this->id);
         $this->login()->beforeLogout();
@@ -232,15 +232,15 @@ final class Session
     }
 
     /** Ends the session. The request goes on with a new anonymous session, unless nothing has ended. */
-    public function destroy(): void
+    public function logOut(): void
     {
         if ($this->isStored()) {
             $this->login()->beforeOwnEnd();
         }
         // An id that was just replaced still ends its session, unless a login has replaced it.
-        $id = $this->isStored() ? $this->id : ($this->keepsCookie ? $this->origin : null);
+        $id = $this->isStored() ? $this->id : ($this->cookieWasReplaced ? $this->cookieId : null);
         $endsNothing = $id !== null && !$this->site->destroy($id, isOwn: true);
-        $this->reset(keepsCookie: $endsNothing);
+        $this->reset(cookieWasReplaced: $endsNothing);
     }
 
     public function chooseLifetime(int $seconds): void
@@ -268,7 +268,7 @@ final class Session
             State::LoggedIn, State::Anonymous => true,
             // If the server's reply was lost, send the cookie only if the session id had already changed, because the
             // browser's old id is invalid in that case.
-            State::Unknown => $this->id !== $this->origin,
+            State::Unknown => $this->id !== $this->cookieId,
             State::New, State::Superseded, State::Ended => false,
         };
     }
@@ -276,7 +276,7 @@ final class Session
     /** Whether the response must neither set nor delete the session's cookie. */
     public function leavesCookie(): bool
     {
-        return $this->isStored() ? !$this->isCurrent() : $this->keepsCookie;
+        return $this->isStored() ? !$this->isCurrent() : $this->cookieWasReplaced;
     }
 
     /** Whether the server has, or has had, a session under `$id`. */
@@ -286,9 +286,9 @@ final class Session
     }
 
     /** Switches to a new anonymous session, without changing the session on the server. */
-    public function reset(bool $keepsCookie = false): void
+    public function reset(bool $cookieWasReplaced = false): void
     {
-        $this->keepsCookie = $keepsCookie;
+        $this->cookieWasReplaced = $cookieWasReplaced;
         $this->begin(Ids::make(), '', 0, new Record());
         [$this->state, $this->renewal, $this->times, $this->endedUser] = [State::New, null, null, null];
     }

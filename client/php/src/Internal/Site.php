@@ -69,24 +69,24 @@ final class Site
         ?\Closure $expected = null,
         array $optional = [],
     ): mixed {
-        $words = ["SESSION.$command", $id, ...$options, 'NS', $this->namespace];
-        return $this->connection->call($words, $expected, null, $optional);
+        $args = ["SESSION.$command", $id, ...$options, 'NS', $this->namespace];
+        return $this->connection->call($args, $expected, null, $optional);
     }
 
     /**
      * Sends PUT or ROTATE, which fails with REVOKED if `$user` was logged out everywhere after `$since`.
      *
-     * @param list<string|int> $words
+     * @param list<string|int> $args
      * @param RequestStart|int|null $since the request's start, or the login time in Unix milliseconds
      * @param array<string, list<int>> $optional see Connection::call()
      */
-    public function callAsLogin(array $words, string $user, RequestStart|int|null $since, array $optional = []): mixed
+    public function callAsLogin(array $args, string $user, RequestStart|int|null $since, array $optional = []): mixed
     {
         if ($since instanceof RequestStart) {
-            return $since->send($this->connection, $words, $user, optional: $optional);
+            return $since->send($this->connection, $args, $user, optional: $optional);
         }
         $authAt = $since === null ? [] : ['AUTHAT', $since];
-        return $this->connection->callWithRetry([...$words, ...$authAt], optional: $optional);
+        return $this->connection->callWithRetry([...$args, ...$authAt], optional: $optional);
     }
 
     /** Returns how many milliseconds ago a login or renewal replaced the id, or null if it has not just done so. */
@@ -161,7 +161,7 @@ final class Site
         }
         match ($user) {
             $session->user => $session->commit($data),
-            '' => $session->logout($data),
+            '' => $session->removeUser($data),
             default => throw new StoreException('NOCOOKIE a login needs a new id'),
         };
         $session->state === State::Ended && throw new StoreException('NOSESSION the session has ended');
@@ -179,8 +179,8 @@ final class Site
     {
         $this->oldKeys?->delete($id);
         // Servers before 0.4.0 take FOLLOW for another token, which has no session.
-        $words = ['SESSION.DESTROY', $id, ...($isOwn ? ['FOLLOW'] : []), 'NS', $this->namespace];
-        return $this->connection->callWithRetry($words) > 0;
+        $args = ['SESSION.DESTROY', $id, ...($isOwn ? ['FOLLOW'] : []), 'NS', $this->namespace];
+        return $this->connection->callWithRetry($args) > 0;
     }
 
     /**

@@ -85,9 +85,9 @@ final class Users
      */
     public function updatedSince(#[\SensitiveParameter] string $id, int $seen): ?array
     {
-        $words = ['SESSION.GET', $id, 'NODATA', 'NOTOUCH', 'NS', $this->namespace];
+        $args = ['SESSION.GET', $id, 'NODATA', 'NOTOUCH', 'NS', $this->namespace];
         try {
-            $reply = $this->connection->call($words, optional: ['NOREUSE' => [], 'SEEN' => [$seen]]);
+            $reply = $this->connection->call($args, optional: ['NOREUSE' => [], 'SEEN' => [$seen]]);
         } catch (StoreException $e) {
             return $e->is('REPLACED', 'NOPERM') ? null : throw $e;
         }
@@ -132,9 +132,9 @@ final class Users
         return [Connection::map($row['meta']), (bool) ($row['bound'] ?? false), $addresses];
     }
 
-    /** @param list<string|int> $words */
-    private function call(string $command, string $user, array $words = []): mixed
+    /** @param list<string|int> $args */
+    private function call(string $command, string $user, array $args = []): mixed
     {
-        return $user === '' ? null : $this->connection->call(["SESSION.$command", $this->namespace, $user, ...$words]);
+        return $user === '' ? null : $this->connection->call(["SESSION.$command", $this->namespace, $user, ...$args]);
     }
 }

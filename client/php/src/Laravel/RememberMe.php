@@ -12,7 +12,7 @@ use Illuminate\Support\Str;
 /**
  * @internal Invalidates "remember me" cookies that have no secret, by replacing the user's remember token.
  *
- * The new token keeps the first half of the old one. So Ties can still accept the cookie of a device that has not
+ * The new token keeps the first half of the old one. So CookieLinks can still accept the cookie of a device that has not
  * ended, but none from before the application or Laravel replaced the whole token.
  */
 final class RememberMe
@@ -106,21 +106,21 @@ final class RememberMe
     }
 
     /** Whether the request has a "remember me" cookie without a secret. */
-    public function hasUntied(): bool
+    public function hasUnlinked(): bool
     {
         return in_array(null, array_column(Recaller::received(), 'secret'), true);
     }
 
     /**
-     * Takes the cookies without a secret off the queue, so that none is sent unless Ties has seen it.
+     * Takes the cookies without a secret off the queue, so that none is sent unless CookieLinks has seen it.
      *
      * @return array<string, Recaller> by name
      */
     public function takeQueued(): array
     {
         $hasQueued = app()->resolved('cookie') && cookie()->getQueuedCookies();
-        $isUntied = static fn (?Recaller $cookie): bool => $cookie !== null && $cookie->secret === null;
-        $cookies = $hasQueued ? array_filter(Recaller::queued(), $isUntied) : [];
+        $isUnlinked = static fn (?Recaller $cookie): bool => $cookie !== null && $cookie->secret === null;
+        $cookies = $hasQueued ? array_filter(Recaller::queued(), $isUnlinked) : [];
         foreach (array_keys($cookies) as $name) {
             cookie()->unqueue($name);
         }

@@ -37,7 +37,7 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         );
         $store = static fn (): ?Store => app('session')->getDrivers()['cloakroom'] ?? null;
         $events = $this->app['events'];
-        $events->listen(RouteMatched::class, static fn () => $store()?->visit());
+        $events->listen(RouteMatched::class, static fn () => $store()?->requestState());
         $events->listen(
             RouteMatched::class,
             static fn (RouteMatched $event) => PreviousKeys::checkCookie($event->request),
@@ -53,7 +53,7 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         );
         $events->listen(
             [Logout::class, CurrentDeviceLogout::class],
-            static fn (Logout|CurrentDeviceLogout $event) => $store()?->visit()?->ties()->afterLogout($event->guard),
+            static fn (Logout|CurrentDeviceLogout $event) => $store()?->requestState()?->links()->afterLogout($event->guard),
         );
         $events->listen(
             [Attempting::class, Validated::class, PasswordReset::class],

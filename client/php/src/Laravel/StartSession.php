@@ -53,8 +53,8 @@ final class StartSession extends \Illuminate\Session\Middleware\StartSession
     {
         if (!$session instanceof Store) {
             parent::addCookieToResponse($response, $session);
-        } elseif ($visit = $session->visit()) {
-            $visit->public = self::isPublic($response);
+        } elseif ($state = $session->requestState()) {
+            $state->public = self::isPublic($response);
         }
     }
 

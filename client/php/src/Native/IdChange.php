@@ -32,37 +32,37 @@ final class IdChange
     /** The session id to use once the login is saved. It is embedded in the interim id that the cookie carries. */
     private ?string $successor = null;
 
-    public function __construct(private readonly Visit $visit)
+    public function __construct(private readonly RequestState $state)
     {
-        $this->session = $visit->session;
+        $this->session = $state->session;
     }
 
     /** Notes what session_regenerate_id() means, before it closes the old id. */
     public function leave(bool $delete): void
     {
         $this->endsOldId = $this->endsOldId || $delete || $this->session->user !== '';
-        $this->announcesLogin = $this->session->user === '' || $this->visit->user() !== $this->session->user;
+        $this->announcesLogin = $this->session->user === '' || $this->state->user() !== $this->session->user;
     }
 
     /** Returns the id for session_regenerate_id(). Under Symfony, a login can still choose its id when it is stored. */
     public function makeId(): string
     {
-        $user = $this->visit->user();
+        $user = $this->state->user();
         $isLogin = $this->isReauth || $user !== $this->session->user;
-        return ($isLogin && !$this->visit->bySymfony ? $this->twinId($user) : null) ?? $this->session->makeId($user);
+        return ($isLogin && !$this->state->bySymfony ? $this->derivedId($user) : null) ?? $this->session->makeId($user);
     }
 
     /** Moves the session to an interim id, because the headers are being sent before the login of `$user` is stored. */
     public function moveToInterim(string $user): void
     {
-        if ($this->successor !== null || !$this->visit->maySendCookie()) {
+        if ($this->successor !== null || !$this->state->maySendCookie()) {
             return;
         }
         $successor = Ids::make($user);
         $interim = Ids::interim($successor, $this->session->id);
         $this->session->renewal()->move($interim);
         $this->successor = $this->session->id === $interim ? $successor : null;
-        $this->visit->nextId = null;
+        $this->state->nextId = null;
     }
 
     /**
@@ -76,10 +76,10 @@ final class IdChange
             $this->logInAgain($data);
             return;
         }
-        [$renewal, $id] = [$this->session->renewal(), $this->visit->nextId];
+        [$renewal, $id] = [$this->session->renewal(), $this->state->nextId];
         // SimpleSAMLphp regenerates the id to keep a request out of an existing session, and expects that session to
         // remain valid under the old id.
-        $isForked = $this->visit->chooseIds && !$this->endsOldId && $renewal->fork($data, $id);
+        $isForked = $this->state->chooseIds && !$this->endsOldId && $renewal->fork($data, $id);
         if (!$isForked) {
             $renewal->renew($data, $id);
         }
@@ -92,17 +92,17 @@ final class IdChange
      */
     public function logInAgain(array $data): void
     {
-        [$visit, $session] = [$this->visit, $this->session];
+        [$state, $session] = [$this->state, $this->session];
         if (!$this->isReauth) {
-            $session->login()->asVisitor();
+            $session->login()->prepareAnonymousLogin();
         }
         if (!$session->isStored()) {
-            $session->id = $visit->id();
+            $session->id = $state->id();
             return;
         }
-        $isFinal = $visit->nextId !== null && !$this->mayMove();
-        $id = $isFinal ? $visit->nextId : $this->loginId($session->user, $data);
-        $visit->requireDelivery($id);
+        $isFinal = $state->nextId !== null && !$this->mayMove();
+        $id = $isFinal ? $state->nextId : $this->loginId($session->user, $data);
+        $state->requireDelivery($id);
         $session->login()->reauth($data, $id);
     }
 
@@ -114,29 +114,29 @@ final class IdChange
      */
     public function logIn(string $user, array $data): void
     {
-        [$visit, $session] = [$this->visit, $this->session];
+        [$state, $session] = [$this->state, $this->session];
         // After restarting the session, a page may write back stale data, which must not undo the logout.
-        if ($user === $session->endedUser && $visit->nextId === null) {
+        if ($user === $session->endedUser && $state->nextId === null) {
             $session->state === State::Ended || throw Session::ended();
             error_log("Cloakroom: a login was not saved: the request's session has ended. " . RequestStart::ADVICE);
             return;
         }
         // Copy the logins of other Symfony firewalls into the new session only if the old session has not ended.
         $inherits = $session->isStored()
-            && array_intersect_assoc(Tokens::logins($data), Tokens::logins($visit->stored));
+            && array_intersect_assoc(Tokens::logins($data), Tokens::logins($state->stored));
         if ($inherits && !(new Session($session->site))->open($session->id, ['NOTOUCH'])) {
             throw Session::ended();
         }
         if ($this->successor !== null) {
-            $session->login()->store($user, $data, $this->successor);
+            $session->login()->logIn($user, $data, $this->successor);
             $this->successor = null;
-        } elseif ($visit->nextId !== null || !$session->isStored()) {
-            $session->login()->store($user, $data, $this->announcedId($user, $data));
+        } elseif ($state->nextId !== null || !$session->isStored()) {
+            $session->login()->logIn($user, $data, $this->announcedId($user, $data));
         } elseif (!$this->logInInPlace($user, $data)) {
             $this->endTemporaryLogin();
             $id = $this->loginId($user, $data);
-            $visit->requireDelivery($id);
-            $session->login()->store($user, $data, $id);
+            $state->requireDelivery($id);
+            $session->login()->logIn($user, $data, $id);
         }
     }
 
@@ -150,8 +150,8 @@ final class IdChange
         if ($this->mayMove()) {
             return $this->loginId($user, $data);
         }
-        $mayJoin = $this->visit->nextId === null && !$this->visit->bySymfony;
-        return ($mayJoin ? $this->twinId($user) : null) ?? $this->visit->id();
+        $mayJoin = $this->state->nextId === null && !$this->state->bySymfony;
+        return ($mayJoin ? $this->derivedId($user) : null) ?? $this->state->id();
     }
 
     /**
@@ -162,19 +162,19 @@ final class IdChange
     private function logInInPlace(string $user, array $data): bool
     {
         [$session, $login] = [$this->session, $this->session->login()];
-        if ($session->user !== '' || $session->id === $session->origin) {
+        if ($session->user !== '' || $session->id === $session->cookieId) {
             return false;
         }
         try {
-            $login->store($user, $data, $session->id);
+            $login->logIn($user, $data, $session->id);
             return true;
         } catch (StoreException $e) {
             // The server requires a new id under the policy strict-login, and after a logout.
             $e->is('USERMISMATCH', 'VERCONFLICT') || throw $e;
         }
-        $isRestarted = $e->is('VERCONFLICT') && $this->visit->cookie->isTooLate() && $login->forgetLogout();
+        $isRestarted = $e->is('VERCONFLICT') && $this->state->cookie->isTooLate() && $login->forgetLogout();
         if ($isRestarted) {
-            $login->store($user, $data, $session->id);
+            $login->logIn($user, $data, $session->id);
         }
         return $isRestarted;
     }
@@ -182,35 +182,35 @@ final class IdChange
     /** Without a new cookie, the browser would stay logged in as a user that the page only set temporarily. */
     private function endTemporaryLogin(): void
     {
-        [$visit, $undo] = [$this->visit, $this->visit->undo];
-        if ($undo !== null && $visit->cookie->isTooLate() && $this->session->user !== $visit->userOf($undo)) {
-            $this->session->destroy();
+        [$state, $undo] = [$this->state, $this->state->undo];
+        if ($undo !== null && $state->cookie->isTooLate() && $this->session->user !== $state->userOf($undo)) {
+            $this->session->logOut();
         }
     }
 
     /** Whether Symfony can still be given another id than PHP's. */
     private function mayMove(): bool
     {
-        $visit = $this->visit;
-        return $visit->bySymfony && $visit->id() !== $visit->shownId && !$visit->cookie->isTooLate();
+        $state = $this->state;
+        return $state->bySymfony && $state->id() !== $state->shownId && !$state->cookie->isTooLate();
     }
 
     /** @param array<mixed> $data */
     private function loginId(string $user, array $data): string
     {
         // SecurityListener stores the automatic logins whose cookies it can tie, so they do not get here.
-        $isAutomatic = preg_grep('/^\S*RememberMeToken /', Tokens::newLogins($data, $this->visit->stored));
+        $isAutomatic = preg_grep('/^\S*RememberMeToken /', Tokens::newLogins($data, $this->state->stored));
         if ($isAutomatic) {
-            error_log(Remembered::UNTIED_WARNING . ": use SecurityListener, and Symfony's own authenticator");
+            error_log(Remembered::UNLINKED_WARNING . ": use SecurityListener, and Symfony's own authenticator");
         }
-        return ($isAutomatic ? null : $this->twinId($user)) ?? $this->session->makeId($user);
+        return ($isAutomatic ? null : $this->derivedId($user)) ?? $this->session->makeId($user);
     }
 
     /** A twin's id may have to give way to a random one, so the handler must control the cookie. */
-    private function twinId(string $user): ?string
+    private function derivedId(string $user): ?string
     {
-        [$visit, $cookie] = [$this->visit, $this->visit->cookie];
-        $controlsCookie = $visit->bySymfony ? !$cookie->isTooLate() : $visit->chooseIds && $cookie->canSend();
-        return $controlsCookie ? $this->session->login()->twinId($user, $this->isReauth) : null;
+        [$state, $cookie] = [$this->state, $this->state->cookie];
+        $controlsCookie = $state->bySymfony ? !$cookie->isTooLate() : $state->chooseIds && $cookie->canSend();
+        return $controlsCookie ? $this->session->login()->derivedId($user, $this->isReauth) : null;
     }
 }

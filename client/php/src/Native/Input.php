@@ -31,8 +31,8 @@ final class Input
         array_walk_recursive($input, static function (mixed $value) use (&$text): void {
             $text .= is_string($value) ? " $value" : '';
         });
-        preg_match_all('~[\w+/-]{22,}~', $text, $words);
-        foreach ($words[0] as $word) {
+        preg_match_all('~[\w+/-]{22,}~', $text, $args);
+        foreach ($args[0] as $word) {
             $text .= ' ' . base64_decode(strtr($word, '-_', '+/'));
         }
         return stripos($text . urldecode($text), $id) !== false;

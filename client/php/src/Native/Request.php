@@ -21,9 +21,9 @@ final class Request
     private static bool $forcedStrict = false;
 
     /** The session that was started last. */
-    public ?Visit $visit = null;
-    /** @var array<string, Visit> this request's sessions, indexed by every id under which PHP has used them */
-    public array $visits = [];
+    public ?RequestState $state = null;
+    /** @var array<string, RequestState> this request's sessions, indexed by every id under which PHP has used them */
+    public array $states = [];
     /** The first session in this request that had a user. */
     public ?Session $firstLogin = null;
     /** The last result of session_create_id(). */
@@ -71,55 +71,55 @@ final class Request
     {
         if ($caller !== Caller::Reset) {
             if (PHP_SAPI === 'cli') {
-                $this->forgetVisits();
+                $this->forgetStates();
             }
             $this->bySymfony = $caller === Caller::SymfonyStart && ($this->chooseIds || PHP_SAPI !== 'cli');
         }
         $this->start = $start ?? $this->start;
-        [$this->givenId, $this->visit, $this->headers] = [session_id(), null, headers_list()];
+        [$this->givenId, $this->state, $this->headers] = [session_id(), null, headers_list()];
     }
 
-    public function newVisit(#[\SensitiveParameter] ?string $origin): Visit
+    public function newState(#[\SensitiveParameter] ?string $cookieId): RequestState
     {
-        $session = new Session($this->site, $origin, $this->firstLogin, $this->start);
-        return new Visit($session, $this->chooseIds && !$this->bySymfony, $this->bySymfony, $this->splitBags);
+        $session = new Session($this->site, $cookieId, $this->firstLogin, $this->start);
+        return new RequestState($session, $this->chooseIds && !$this->bySymfony, $this->bySymfony, $this->splitBags);
     }
 
     /** Loads the session for an id that the client or the application supplied. A store's error is deferred. */
-    public function find(#[\SensitiveParameter] string $id): Visit
+    public function find(#[\SensitiveParameter] string $id): RequestState
     {
-        $known = $this->visits[$id] ?? null;
-        $visit = $known ?? $this->newVisit(preg_match('/^[\w,-]{22,256}$/D', $id) ? $id : null);
-        $session = $visit->session;
+        $known = $this->states[$id] ?? null;
+        $state = $known ?? $this->newState(preg_match('/^[\w,-]{22,256}$/D', $id) ? $id : null);
+        $session = $state->session;
         try {
-            if ($known || $session->origin === null) {
+            if ($known || $session->cookieId === null) {
                 $session->reopen();
             } elseif (!$session->open($id, $this->site->from())) {
-                $visit = $this->findElsewhere($visit, $id);
+                $state = $this->findElsewhere($state, $id);
             } elseif ($session->chosenLifetime() !== null && Bags::isDormant($session->data(), $this->site)) {
                 $session->reset();
             }
             if (!in_array($this->previousUser, ['', $session->user], true)) {
                 $session->endedUser = $this->previousUser;
             }
-            $this->visits[$id] = $visit;
+            $this->states[$id] = $state;
             $this->firstLogin ??= $session->user === '' ? null : $session;
         } catch (StoreException $e) {
-            $visit->failure = $e;
+            $state->failure = $e;
         }
-        return $visit;
+        return $state;
     }
 
     /** Moves the open session to the id that session_regenerate_id() has made. */
     public function takeId(#[\SensitiveParameter] string $id): void
     {
-        unset($this->visits[$this->visit->phpId]);
-        $this->visits[$id] = $this->visit;
-        $this->visit->takeId($id);
+        unset($this->states[$this->state->phpId]);
+        $this->states[$id] = $this->state;
+        $this->state->takeId($id);
     }
 
     /** Buffers output, or enlarges the buffer of `output_buffering`. The application's own buffers are left alone. */
-    public function holdOutput(int $bytes): void
+    public function bufferOutput(int $bytes): void
     {
         if ($bytes <= 0 || str_contains($_SERVER['HTTP_ACCEPT'] ?? '', 'text/event-stream')) {
             return;
@@ -176,7 +176,7 @@ final class Request
 
     public function beforeHeaders(): void
     {
-        $this->visit?->beforeHeaders();
+        $this->state?->beforeHeaders();
     }
 
     public static function failAfterFatalError(): void
@@ -196,21 +196,21 @@ final class Request
     }
 
     /** Handles an id without a session: it may be an interim id, one of phpredis, or the application's own. */
-    private function findElsewhere(Visit $visit, #[\SensitiveParameter] string $id): Visit
+    private function findElsewhere(RequestState $state, #[\SensitiveParameter] string $id): RequestState
     {
         $successor = Ids::successor($id);
         if ($successor !== null) {
             return $this->find($successor);
         }
         $old = $this->site->oldKeys;
-        $visit->hasOldKey = $old?->exists($id) ?? false;
+        $state->hasOldKey = $old?->exists($id) ?? false;
         // Read the session again, because another request may just have migrated it from phpredis.
-        $isFound = $visit->hasOldKey || ($old && $visit->session->open($id));
+        $isFound = $state->hasOldKey || ($old && $state->session->open($id));
         if (!$isFound && $this->isOwnId($id)) {
-            $visit = $this->newVisit(null);
-            $visit->session->id = $id;
+            $state = $this->newState(null);
+            $state->session->id = $id;
         }
-        return $visit;
+        return $state;
     }
 
     /** Whether the application has made this id, as in `session_id(session_create_id())`. */
@@ -223,12 +223,12 @@ final class Request
     }
 
     /** Forgets earlier sessions, because in a CLI worker each session_start() may serve a different browser. */
-    private function forgetVisits(): void
+    private function forgetStates(): void
     {
-        $this->start = $this->visit ? null : $this->start;
-        $visit = $this->visit?->phpId === session_id() ? $this->visit : null;
-        $this->visits = $visit?->hasPrivateAlias() ? [$visit->phpId => $visit] : [];
-        [$this->previousUser, $this->firstLogin] = [$visit->session->user ?? '', null];
+        $this->start = $this->state ? null : $this->start;
+        $state = $this->state?->phpId === session_id() ? $this->state : null;
+        $this->states = $state?->hasPrivateAlias() ? [$state->phpId => $state] : [];
+        [$this->previousUser, $this->firstLogin] = [$state->session->user ?? '', null];
     }
 
     private static function isStrict(): bool

@@ -32,23 +32,23 @@ if (class_exists(SessionHandlerProxy::class)) {
         public function getId(): string
         {
             $request = $this->request();
-            $visit = $request->visit;
-            if ($visit?->phpId !== session_id()) {
+            $state = $request->state;
+            if ($state?->phpId !== session_id()) {
                 return session_id();
             }
             // After the save, Symfony sets the cookie unless it already has this id.
-            if (!$visit->open && $visit->session->origin !== null && $visit->leavesCookie()) {
-                return $visit->session->origin;
+            if (!$state->open && $state->session->cookieId !== null && $state->leavesCookie()) {
+                return $state->session->cookieId;
             }
-            $id = $visit->session->isStored() ? $visit->id() : $visit->phpId;
+            $id = $state->session->isStored() ? $state->id() : $state->phpId;
             // Skip three stack frames (this method, the storage and the session) to find the caller.
             $caller = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 4)[3]['class'] ?? '';
             if (!str_starts_with($caller, 'Symfony\\Component\\')) {
-                $visit->shownId = $id;
+                $state->shownId = $id;
             }
-            if ($id !== $visit->phpId && !$this->isActive() && !headers_sent()) {
-                session_id($visit->phpId = $id);
-                $request->visits[$id] = $visit;
+            if ($id !== $state->phpId && !$this->isActive() && !headers_sent()) {
+                session_id($state->phpId = $id);
+                $request->states[$id] = $state;
             }
             return $id;
         }
@@ -56,7 +56,7 @@ if (class_exists(SessionHandlerProxy::class)) {
         public function setId(#[\SensitiveParameter] mixed $id): void
         {
             parent::setId($id);
-            $this->request()->visit = null;
+            $this->request()->state = null;
         }
 
         abstract protected function request(): Request;

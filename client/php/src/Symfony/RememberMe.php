@@ -21,13 +21,13 @@ use Symfony\Component\Security\Http\RememberMe\SignatureRememberMeHandler;
 /** @internal Follows one request's `remember_me` cookies. It resumes their device, ties new ones and ends old ones. */
 final class RememberMe
 {
-    /** @var array<string, Tie> The request's tied cookies that it has not ended, by name. */
+    /** @var array<string, RememberCookie> The request's tied cookies that it has not ended, by name. */
     public array $received = [];
     /** The tie for the cookie that the response sets. Without one, the cookie must not be sent. */
-    public ?Tie $sent = null;
+    public ?RememberCookie $sent = null;
 
     /** The cookie with which Symfony is logging in, from check() until logIn(). */
-    private ?Tie $used = null;
+    private ?RememberCookie $used = null;
     /** When Symfony issued that cookie, in Unix milliseconds. */
     private int $issued = Remembered::EARLIEST;
     private bool $isIgnored = false;
@@ -52,7 +52,7 @@ final class RememberMe
         $this->isIgnored = $this->session()->leavesCookie();
         $this->isIgnored && throw new AuthenticationException('The browser has a newer session cookie.');
         $name = self::property(RememberMeAuthenticator::class, 'cookieName', $authenticator);
-        $tie = $this->received[$name] ?? new Tie($name, $this->request->cookies->get($name));
+        $tie = $this->received[$name] ?? new RememberCookie($name, $this->request->cookies->get($name));
         if ($tie->owner !== '' && !$tie->handles($this->store->site)) {
             throw self::ended();
         }
@@ -71,23 +71,23 @@ final class RememberMe
     /** Stores the automatic login whose token is in the session. */
     public function logIn(): void
     {
-        [$visit, $tie, $this->used, $this->settled] = [$this->store->visit(), $this->used, null, $this->cookie()];
-        if ($visit === null) {
+        [$state, $tie, $this->used, $this->settled] = [$this->store->requestState(), $this->used, null, $this->cookie()];
+        if ($state === null) {
             return;
         }
         if ($tie === null) {
-            $this->logInUntied();
+            $this->logInUnlinked();
             return;
         }
         $isResumed = false;
-        $visit->saveRememberedLogin(function (string $user, array $data) use ($tie, &$isResumed): void {
+        $state->saveRememberedLogin(function (string $user, array $data) use ($tie, &$isResumed): void {
             $isResumed = $this->storeLogin($tie, $user, $data);
         });
         try {
             $this->extend($tie, $isResumed);
         } catch (StoreException $e) {
             // An exception here would make the firewall remove its token, and so log the device out.
-            $visit->failure = $e->is('NOSESSION') ? null : $e;
+            $state->failure = $e->is('NOSESSION') ? null : $e;
         }
     }
 
@@ -119,7 +119,7 @@ final class RememberMe
         $this->save($isLogin ? $old : [], $isLogin && $isNew);
         $session = $this->session();
         try {
-            $this->replace($isNew ? new Tie($cookie->getName(), $cookie->getValue()) : null, $old, $cookie);
+            $this->replace($isNew ? new RememberCookie($cookie->getName(), $cookie->getValue()) : null, $old, $cookie);
         } catch (StoreException $e) {
             $e->is('NOSESSION', 'VERCONFLICT') || throw $e;
         }
@@ -129,7 +129,7 @@ final class RememberMe
             }
             $tie->endOthers($session);
         }
-        if ($isLogin && $session->user !== '' && $session->id === $session->origin && !$session->login()->isLive()) {
+        if ($isLogin && $session->user !== '' && $session->id === $session->cookieId && !$session->login()->isLive()) {
             error_log("Cloakroom: a login was not saved: the request's session has ended. " . RequestStart::ADVICE);
         }
     }
@@ -155,7 +155,7 @@ final class RememberMe
      *
      * @param array<mixed> $data
      */
-    private function storeLogin(Tie $tie, string $user, array $data): bool
+    private function storeLogin(RememberCookie $tie, string $user, array $data): bool
     {
         $session = $this->session();
         if ($user === $session->user) {
@@ -164,7 +164,7 @@ final class RememberMe
             return false;
         }
         $remembered = new Remembered($session);
-        if ($tie->secret !== '' && $user === $tie->owner && $remembered->resume($tie->secret, $user, $data)) {
+        if ($tie->secret !== '' && $user === $tie->owner && $remembered->resumeDevice($tie->secret, $user, $data)) {
             return true;
         }
         $isTied = $tie->owner !== '';
@@ -178,19 +178,19 @@ final class RememberMe
     }
 
     /** Stores the login of a custom authenticator. During a migration, revocations since its start apply to it. */
-    private function logInUntied(): void
+    private function logInUnlinked(): void
     {
-        $visit = $this->store->visit();
-        $visit->session->login()->authAt = $visit->session->site->oldKeys?->takeover->since;
+        $state = $this->store->requestState();
+        $state->session->login()->authAt = $state->session->site->oldKeys?->takeover->since;
         try {
-            $visit->saveLogin();
+            $state->saveLogin();
         } finally {
-            $visit->session->login()->authAt = null;
+            $state->session->login()->authAt = null;
         }
     }
 
     /** Ties the cookie of an automatic login to the session, for as long as Symfony has renewed it. */
-    private function extend(Tie $old, bool $isResumed): void
+    private function extend(RememberCookie $old, bool $isResumed): void
     {
         [$session, $renewed] = [$this->session(), $this->cookie()?->getValue()];
         // A token provider renews a cookie at most once a minute.
@@ -199,9 +199,9 @@ final class RememberMe
         if ($isUnchanged || !in_array($old->owner, ['', $session->user], true)) {
             return;
         }
-        $cookie = new Tie($old->cookieName, $renewed ?: $old->value, mark: $old->mark);
+        $cookie = new RememberCookie($old->cookieName, $renewed ?: $old->value, mark: $old->mark);
         $kept = $isResumed ? $old->secret : $this->sharedSecret($old->cookieName) ?? $old->secret;
-        $this->tie($cookie, $old->mark, static fn (Remembered $server, int $seconds) => $server
+        $this->linkCookie($cookie, $old->mark, static fn (Remembered $server, int $seconds) => $server
             ->issue($seconds, $kept ?: null));
         if ($session->user !== '') {
             $this->received[$old->cookieName] = $this->sent;
@@ -214,34 +214,34 @@ final class RememberMe
     /**
      * Stores the session.
      *
-     * @param array<Tie> $old the cookies whose device a login continues
+     * @param array<RememberCookie> $old the cookies whose device a login continues
      * @param bool $needsCurrentId whether the login must give the session a new id if the request's is not current
      */
     private function save(array $old, bool $needsCurrentId): void
     {
-        $visit = $this->store->visit();
-        if (!$visit?->open) {
+        $state = $this->store->requestState();
+        if (!$state?->open) {
             return;
         }
-        $session = $visit->session;
+        $session = $state->session;
         $session->login()->secrets = array_values(array_filter(array_column($old, 'secret')));
-        $visit->save();
+        $state->save();
         // Symfony keeps the id when the same user logs in again, but only the current id gets a secret. The logins of
         // other firewalls must not be copied from a session that may have ended.
-        $isStale = $needsCurrentId && $session->user !== '' && $session->id === $session->origin
-            && count(Tokens::logins($visit->stored)) === 1 && !$session->site->current($session->id, $session->user);
+        $isStale = $needsCurrentId && $session->user !== '' && $session->id === $session->cookieId
+            && count(Tokens::logins($state->stored)) === 1 && !$session->site->current($session->id, $session->user);
         if ($isStale) {
             $session->login()->allow();
-            $visit->reauth();
+            $state->reauth();
         }
     }
 
     /**
      * Ends the marks of the `$old` cookies, and their secret unless another firewall shares it. Ties the new cookie.
      *
-     * @param array<Tie> $old
+     * @param array<RememberCookie> $old
      */
-    private function replace(?Tie $new, array $old, ?Cookie $cookie): void
+    private function replace(?RememberCookie $new, array $old, ?Cookie $cookie): void
     {
         $session = $this->session();
         $shared = $this->sharedSecret('');
@@ -249,13 +249,13 @@ final class RememberMe
             ? $server->replace($seconds, array_column($old, 'secret'))
             : $server->issue($seconds, $shared);
         if ($new !== null) {
-            $this->tie($new, $old[$new->cookieName]->mark ?? '', $getSecret);
+            $this->linkCookie($new, $old[$new->cookieName]->mark ?? '', $getSecret);
             return;
         }
         $names = $cookie ? [$cookie->getName()] : array_keys($old);
         if ($names && $session->user !== '' && ($old || $session->user === $session->userRead)) {
             foreach ($names as $name) {
-                (new Tie("$name", ''))->markSession($session);
+                (new RememberCookie("$name", ''))->markSession($session);
             }
             $getSecret(new Remembered($session), self::secondsFor($this->received));
         }
@@ -264,7 +264,7 @@ final class RememberMe
     /** Returns the secret in the cookie of another firewall than that of `$name`, if it has the session's user. */
     private function sharedSecret(string $name): ?string
     {
-        $isShared = fn (Tie $tie): bool => $tie->cookieName !== $name && $tie->owner === $this->session()->user;
+        $isShared = fn (RememberCookie $tie): bool => $tie->cookieName !== $name && $tie->owner === $this->session()->user;
         return current(array_filter(array_column(array_filter($this->received, $isShared), 'secret'))) ?: null;
     }
 
@@ -274,15 +274,15 @@ final class RememberMe
      * @param string $oldMark the mark of the cookie that it replaces
      * @param \Closure(Remembered, int): ?string $getSecret gets the seconds for which the session must last
      */
-    private function tie(Tie $cookie, string $oldMark, \Closure $getSecret): void
+    private function linkCookie(RememberCookie $cookie, string $oldMark, \Closure $getSecret): void
     {
-        [$session, $visit] = [$this->session(), $this->store->visit()];
+        [$session, $state] = [$this->session(), $this->store->requestState()];
         if ($session->user === '') {
             // The firewall is stateless or does not own the session, unless its login has already ended.
-            $isLoggedIn = !$this->request->attributes->has(Tokens::KEY) || Tokens::logins($visit->stored ?? []);
+            $isLoggedIn = !$this->request->attributes->has(Tokens::KEY) || Tokens::logins($state->stored ?? []);
             if ($isLoggedIn && $cookie->mark === '') {
                 $this->sent = $cookie;
-                error_log(Remembered::UNTIED_WARNING . ': its firewall is stateless, or does not own the session');
+                error_log(Remembered::UNLINKED_WARNING . ': its firewall is stateless, or does not own the session');
             }
             return;
         }
@@ -296,14 +296,14 @@ final class RememberMe
         }
         // Twins get the same mark.
         $mark = $cookie->mark ?: substr(hash('sha256', "$secret $session->id $oldMark"), 0, 32);
-        $tie = new Tie($cookie->cookieName, $cookie->value, $session->user, $mark, $secret);
+        $tie = new RememberCookie($cookie->cookieName, $cookie->value, $session->user, $mark, $secret);
         $tie->markSession($session);
         $this->sent = $tie;
     }
 
     private function session(): Session
     {
-        return $this->store->visit()->session ?? new Session($this->store->site);
+        return $this->store->requestState()->session ?? new Session($this->store->site);
     }
 
     /** Returns the cookie that Symfony's handler has set or deleted. */
@@ -312,14 +312,14 @@ final class RememberMe
         return $this->request->attributes->get(ResponseListener::COOKIE_ATTR_NAME);
     }
 
-    /** @param array<Tie> $ties */
-    private static function secondsFor(array $ties): int
+    /** @param array<RememberCookie> $links */
+    private static function secondsFor(array $links): int
     {
-        return max([0, ...array_map(static fn (Tie $tie): int => $tie->expires() - time(), array_values($ties))]);
+        return max([0, ...array_map(static fn (RememberCookie $tie): int => $tie->expires() - time(), array_values($links))]);
     }
 
     /** Only the signature handler signs a cookie's expiry, from which its time of issue follows. */
-    private static function issueTime(Tie $tie, RememberMeAuthenticator $authenticator): int
+    private static function issueTime(RememberCookie $tie, RememberMeAuthenticator $authenticator): int
     {
         $handler = self::property(RememberMeAuthenticator::class, 'rememberMeHandler', $authenticator);
         if (!$handler instanceof SignatureRememberMeHandler) {

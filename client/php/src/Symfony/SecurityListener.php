@@ -90,7 +90,7 @@ final class SecurityListener implements EventSubscriberInterface
             $parts = $this->cipher->decrypt($value);
             if ($parts) {
                 $request->cookies->set("$name", $parts[0]);
-                $this->rememberMe($request)->received[$name] = new Tie("$name", ...$parts);
+                $this->rememberMe($request)->received[$name] = new RememberCookie("$name", ...$parts);
             } else {
                 // The cookie has another secret. In Symfony 5.4, a token provider's handler would fail the request.
                 $request->cookies->remove("$name");
@@ -141,9 +141,9 @@ final class SecurityListener implements EventSubscriberInterface
 
     public function afterRenewal(): void
     {
-        $visit = $this->store->visit();
-        if ($visit !== null) {
-            $visit->idChange()->keepsId = false;
+        $state = $this->store->requestState();
+        if ($state !== null) {
+            $state->idChange()->keepsId = false;
         }
     }
 
@@ -168,7 +168,7 @@ final class SecurityListener implements EventSubscriberInterface
             return;
         }
         // Without a session cookie, the firewall does not expect a stored token, and so leaves it there at a logout.
-        $key = $this->store->visit()?->open ? $request->attributes->get(Tokens::KEY) : null;
+        $key = $this->store->requestState()?->open ? $request->attributes->get(Tokens::KEY) : null;
         if ($key && !$request->hasPreviousSession() && $this->tokens->getToken() === null) {
             $request->getSession()->remove($key);
         }
@@ -176,9 +176,9 @@ final class SecurityListener implements EventSubscriberInterface
             $this->rememberMe($request)->settle();
         } catch (StoreException $e) {
             // Defer the error to the save, which closes the session before it throws.
-            $visit = $this->store->visit();
-            $visit?->open || throw $e;
-            $visit->failure = $e;
+            $state = $this->store->requestState();
+            $state?->open || throw $e;
+            $state->failure = $e;
         }
         if (!$cookie?->getValue()) {
             return;
@@ -202,8 +202,8 @@ final class SecurityListener implements EventSubscriberInterface
 
     private function allowLogin(): void
     {
-        $this->store->visit()?->allowLogin();
-        $this->store->visit()?->session->login()->allow();
+        $this->store->requestState()?->allowLogin();
+        $this->store->requestState()?->session->login()->allow();
     }
 
     /**
@@ -213,7 +213,7 @@ final class SecurityListener implements EventSubscriberInterface
     private function storeLogin(): void
     {
         $request = $this->requests->getMainRequest();
-        if (!$request || $this->store->visit()?->open === false) {
+        if (!$request || $this->store->requestState()?->open === false) {
             return;
         }
         [$token, $key] = [$this->tokens->getToken(), $request->attributes->get(Tokens::KEY)];

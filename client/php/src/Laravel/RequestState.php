@@ -10,7 +10,7 @@ use Cloakroom\Internal\State;
 use Illuminate\Contracts\Auth\Authenticatable;
 
 /** @internal The store's per-request state, apart from the session attributes. */
-final class Visit
+final class RequestState
 {
     /** The name of the field that records when the session cookie was last sent. */
     public const COOKIE_SENT = '_cloakroom_cookie';
@@ -32,7 +32,7 @@ final class Visit
     /** @var array<string, mixed> the keys of guards whose login is not stored yet, with their previous values */
     public array $logins = [];
     /** The state of the "remember me" cookies, once the request has needed it. */
-    public ?Ties $ties = null;
+    public ?CookieLinks $links = null;
 
     /** @var array<string, Device> the user's other devices before the login, by handle */
     private array $otherDevices = [];
@@ -50,9 +50,9 @@ final class Visit
         $this->hasOutdatedFields = PreviousKeys::outdatedFields($session) !== [];
     }
 
-    public function ties(): Ties
+    public function links(): CookieLinks
     {
-        return $this->ties ??= new Ties($this->session, $this->rememberMe);
+        return $this->links ??= new CookieLinks($this->session, $this->rememberMe);
     }
 
     /** @return array<mixed> */
@@ -92,7 +92,7 @@ final class Visit
     {
         $session = $this->session;
         // Resend the cookie if the lifetime has grown, or it would expire before the session.
-        $this->cookieSent = $session->followLifetime() ? 0 : $this->cookieSent;
+        $this->cookieSent = $session->fitLifetime() ? 0 : $this->cookieSent;
         $old = time() - $this->cookieSent > min($session->lifetime() / 20, self::MAX_COOKIE_LAG_SECONDS);
         $isOutdated = !$this->cookieDue && request()->attributes->has(PreviousKeys::OUTDATED_COOKIE);
         $due = !$this->answered && $session->state !== State::Superseded
@@ -128,22 +128,22 @@ final class Visit
         [$session, $login] = [$this->session, $this->session->login()];
         $data = $this->data($attributes, sendsCookie: true);
         $user = $session->site->userOf($data);
-        $recaller = $this->ties?->takeRecaller($logins, $attributes);
+        $recaller = $this->links?->takeRecaller($logins, $attributes);
         if ($recaller !== null) {
             $this->otherDevices = $recaller->secret === null ? $this->devicesBesideLogin($user) : [];
-            $this->ties->logIn($recaller, $user, $data);
+            $this->links->logIn($recaller, $user, $data);
         } elseif ($user !== $session->user || $user !== $session->site->userOf(array_diff_key($data, $logins))) {
             // Setting the user's key counts as a login, even for the same user.
             $this->otherDevices = $logins ? $this->devicesBesideLogin($user) : [];
-            $this->ties()->beforeLogin();
-            $login->store($user, $data, $id ?? $login->twinId($user) ?? $session->makeId($user));
-            $this->ties->afterLogin();
+            $this->links()->beforeLogin();
+            $login->logIn($user, $data, $id ?? $login->derivedId($user) ?? $session->makeId($user));
+            $this->links->afterLogin();
             $this->loginId = $id === null ? $session->id : null;
         } elseif ($logins || $reauth) {
             if ($logins) {
-                $login->asVisitor();
+                $login->prepareAnonymousLogin();
             }
-            $login->reauth($data, $id ?? $login->twinId($user, $reauth) ?? $session->makeId($user));
+            $login->reauth($data, $id ?? $login->derivedId($user, $reauth) ?? $session->makeId($user));
             $this->loginId = $id === null ? $session->id : null;
         } elseif ($session->id !== $this->loginId) {
             $session->renewal()->renew($data, $id ?? $session->makeId($user));

@@ -12,7 +12,7 @@ use Cloakroom\StoreException;
 use Cloakroom\Symfony\Bags;
 
 /** @internal Tracks a request's session reads and writes. A write never affects a later session that reuses the id. */
-final class Request
+final class RequestState
 {
     /** The limit on remembered reads. A process that never starts a session would otherwise collect them forever. */
     private const MAX_READS = 10000;
@@ -153,11 +153,11 @@ final class Request
             $sent = $records->hasEnded($read) ? $fields : array_intersect_key($read->merged($fields), $fields);
         }
         try {
-            $words = [...$options, ...($read ?? new Read($id))->changesTo($sent, $replaces)];
+            $args = [...$options, ...($read ?? new Read($id))->changesTo($sent, $replaces)];
             $start = $relabels ? $this->startOf($read) : null;
             $handle = $relabels
-                ? $records->saveAs($user, $start, $id, $words)
-                : $records->save($id, $words, seen: $read?->user === '' ? null : $read?->seen);
+                ? $records->saveAs($user, $start, $id, $args)
+                : $records->save($id, $args, seen: $read?->user === '' ? null : $read?->seen);
             // Replace the data instead of merging, because another user may have logged in meanwhile.
             if ($handle === null && $relabels && !$replaces) {
                 $handle = $records->saveAs($user, $start, $id, [...$options, ...$read->changesTo($sent, true)]);

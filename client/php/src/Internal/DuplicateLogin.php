@@ -10,7 +10,7 @@ namespace Cloakroom\Internal;
  * Both requests, the twins, derive the same new id from the old one. The first moves the session there, and the second
  * joins it. After any further renewal or login, the derived id is no longer the current one, and nobody can join.
  */
-final class Twin
+final class DuplicateLogin
 {
     /** The id to which this request moves the session if it is the first twin. */
     public readonly string $id;
@@ -24,20 +24,20 @@ final class Twin
     /** Returns null unless the site has a secret, and the request's id had a session that `$user` can continue. */
     public static function of(Session $session, string $user, bool $isReauth): ?self
     {
-        [$site, $origin] = [$session->site, $session->origin];
-        if ($site->secret === '' || $origin === null || $user === '') {
+        [$site, $cookieId] = [$session->site, $session->cookieId];
+        if ($site->secret === '' || $cookieId === null || $user === '') {
             return null;
         }
         $route = $site->route
             ? ($site->route)()
             : ($_SERVER['REQUEST_METHOD'] ?? '') . ' ' . explode('?', $_SERVER['REQUEST_URI'] ?? '')[0];
         // A password must not join a second factor, even if one path serves both forms.
-        $parts = [$site->namespace, $origin, $route, $isReauth ? 'reauth' : 'login'];
+        $parts = [$site->namespace, $cookieId, $route, $isReauth ? 'reauth' : 'login'];
         $derive = static fn (#[\SensitiveParameter] string $secret): string => Ids::derive($secret, $user, $parts);
         $twin = new self($session, array_map($derive, [$site->secret, ...$site->previousSecrets]));
         $isPossible = $session->isStored()
-            ? $session->id === $origin && in_array($session->user, ['', $user], true)
-            : $session->keepsCookie && $twin->first($user) !== null;
+            ? $session->id === $cookieId && in_array($session->user, ['', $user], true)
+            : $session->cookieWasReplaced && $twin->first($user) !== null;
         return $isPossible ? $twin : null;
     }
 
@@ -49,7 +49,7 @@ final class Twin
     public function join(string $user, array $data): bool
     {
         [$session, $site] = [$this->session, $this->session->site];
-        $replacedAgo = $site->justReplaced($session->origin);
+        $replacedAgo = $site->justReplaced($session->cookieId);
         $first = $replacedAgo === null ? null : $this->first($user);
         if ($first === null) {
             return false;

@@ -17,7 +17,7 @@ use Symfony\Component\Security\Http\RememberMe\RememberMeDetails;
  * only while a session has that digest. So the cookies of several firewalls can end separately although they share a
  * secret, and the tie also holds with workers and servers before 0.6.0, which know no secret.
  */
-final class Tie
+final class RememberCookie
 {
     /**
      * @param string $value the cookie's value as Symfony has made it

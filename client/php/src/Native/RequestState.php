@@ -20,7 +20,7 @@ use Cloakroom\Symfony\Tokens;
  * therefore saved together with the data, when the session is closed or just before the headers are sent. That is the
  * job of IdChange, which a page that only reads and saves does not load.
  */
-final class Visit
+final class RequestState
 {
     public Cookie $cookie;
     /** The session id as PHP's session_id() reports it. */
@@ -28,7 +28,7 @@ final class Visit
     /** Whether changes to `$_SESSION` still need to be saved. */
     public bool $open = false;
     /** A snapshot of the session data and lifetime that were saved at the end of the script. */
-    public ?string $stateAtShutdown = null;
+    public ?string $snapshotAtShutdown = null;
     /** Whether the session still has to be migrated from phpredis. PHP cannot decode its data before start(). */
     public bool $hasOldKey = false;
     /** A deferred error, which could not be thrown where it occurred. */
@@ -79,7 +79,7 @@ final class Visit
     /** Whether PHP still uses a session id that was replaced at login and never sent to a browser. */
     public function hasPrivateAlias(): bool
     {
-        return $this->bySymfony && !in_array($this->phpId, [$this->id(), $this->session->origin, $this->shownId], true);
+        return $this->bySymfony && !in_array($this->phpId, [$this->id(), $this->session->cookieId, $this->shownId], true);
     }
 
     /** @param list<string> $headers the response headers before session_start() */
@@ -87,7 +87,7 @@ final class Visit
     {
         $previous = $this->cookie;
         $this->cookie = $this->phpId === '' ? $previous : new Cookie();
-        [$this->phpId, $this->open, $this->undo, $this->stateAtShutdown] = [$phpId, false, null, null];
+        [$this->phpId, $this->open, $this->undo, $this->snapshotAtShutdown] = [$phpId, false, null, null];
         // PHP resends the cookie if the id was set before session_start(), which could overwrite a newer cookie.
         if ($phpId === $this->cookie->received && $previous->settings === $this->cookie->settings) {
             $this->cookie->restore($headers);
@@ -124,10 +124,10 @@ final class Visit
         $session = $this->session;
         $this->idChange()->leave($delete);
         if ($this->bySymfony && $delete && !$this->fields()) {
-            $this->invalidatedNothing = !$session->isStored() && !$session->keepsCookie;
-            $session->destroy();
+            $this->invalidatedNothing = !$session->isStored() && !$session->cookieWasReplaced;
+            $session->logOut();
         } elseif ($this->user() === '' && $session->user !== '') {
-            $session->logout($this->fields());
+            $session->removeUser($this->fields());
         }
     }
 
@@ -229,7 +229,7 @@ final class Visit
     {
         [$this->open, $this->nextId, $this->retimed] = [false, null, false];
         $this->cookie->withdraw();
-        $this->session->destroy();
+        $this->session->logOut();
     }
 
     /** Discards changes to the session data. A new id or lifetime still takes effect. */
@@ -269,7 +269,7 @@ final class Visit
     }
 
     /** Returns a snapshot of the data and the lifetime, to detect unsaved changes. */
-    public function state(): string
+    public function snapshot(): string
     {
         return serialize([$_SESSION ?? [], $this->session->chosenLifetime()]);
     }
@@ -395,7 +395,7 @@ final class Visit
     {
         $session = $this->session;
         $user = $this->userOf($data);
-        if (!$session->isStored() && $data && ($user !== '' || !$session->keepsCookie)) {
+        if (!$session->isStored() && $data && ($user !== '' || !$session->cookieWasReplaced)) {
             $this->requireDelivery($this->id());
         }
         if ($user !== '' && $user !== $session->user) {
@@ -403,7 +403,7 @@ final class Visit
             return;
         }
         if ($user !== $session->user) {
-            $session->logout($data);
+            $session->removeUser($data);
         }
         // A login at another Symfony firewall, or with a second factor, also invalidates the old session id.
         if (isset($_SESSION[Bags::ATTRIBUTES]) && Tokens::newLogins($data, $this->stored)) {
@@ -426,7 +426,7 @@ final class Visit
 
     private function concernsCookie(): bool
     {
-        return $this->retimed || $this->session->id !== $this->session->origin || $this->cookie->isMentioned();
+        return $this->retimed || $this->session->id !== $this->session->cookieId || $this->cookie->isMentioned();
     }
 
     /** Makes the response's cookie match the stored session, or removes it from the response. */
@@ -448,7 +448,7 @@ final class Visit
         // PHP's and Symfony's cookies ignore a custom lifetime. A cookie that the page set keeps its own expiry.
         $isUsual = $session->id !== $cookie->received && abs($age - $cookie->settings['lifetime']) < 2;
         $lifetime = $this->retimed || $sent === null || $isUsual ? $session->chosenLifetime() : null;
-        if ($this->retimed || $sent === $session->id || ($session->id !== $session->origin && $this->maySendCookie())) {
+        if ($this->retimed || $sent === $session->id || ($session->id !== $session->cookieId && $this->maySendCookie())) {
             $cookie->send($session->id, isset($this->stored[Bags::REMEMBERED]) ? null : $lifetime);
         } else {
             $cookie->withdraw();

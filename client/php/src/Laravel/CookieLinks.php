@@ -15,7 +15,7 @@ use Symfony\Component\HttpFoundation\Response;
  *
  * The cookies of all guards share the device's secret. Only the guard that owns the session resumes it.
  */
-final class Ties
+final class CookieLinks
 {
     private readonly Remembered $server;
     /** @var array<string, Recaller> The cookies as they came with the request, by name. */
@@ -26,9 +26,9 @@ final class Ties
     private array $offered = [];
     /** The cookie of the latest automatic login. */
     private ?Recaller $used = null;
-    /** Whether the user who owns the session has logged in since the last tie(). */
+    /** Whether the user who owns the session has logged in since the last linkCookies(). */
     private bool $hasLoggedIn = false;
-    /** @var list<string> The guards that have logged out since the last tie(). */
+    /** @var list<string> The guards that have logged out since the last linkCookies(). */
     private array $loggedOut = [];
     /** @var array<string, string> The values of the cookies that tie() has queued with a secret, by name. */
     private array $tied = [];
@@ -95,7 +95,7 @@ final class Ties
         if ($user === $session->user) {
             $session->renewal()->grant($data, $session->makeId($user));
         } elseif ($user === $owner) {
-            $isResumed = $this->server->resume($cookie->secret, $user, $data);
+            $isResumed = $this->server->resumeDevice($cookie->secret, $user, $data);
             $isResumed || throw new StoreException('REVOKED the device has been logged out');
         } else {
             // As long as no cookie can get a secret, each would be refused after the user's first revocation.
@@ -170,7 +170,7 @@ final class Ties
      * @param array<string, Recaller> $issued the cookies that have no secret yet, by name
      * @param array<mixed> $attributes
      */
-    public function tie(array $issued, array $attributes): void
+    public function linkCookies(array $issued, array $attributes): void
     {
         [$session, $hasLoggedIn, $loggedOut] = [$this->session, $this->hasLoggedIn, $this->loggedOut];
         [$this->hasLoggedIn, $this->loggedOut] = [false, []];
@@ -285,7 +285,7 @@ final class Ties
 
     private function warn(string $reason): void
     {
-        ($this->session->site->log)(Remembered::UNTIED_WARNING . ": $reason");
+        ($this->session->site->log)(Remembered::UNLINKED_WARNING . ": $reason");
     }
 
     /** @param array<mixed> $attributes */
