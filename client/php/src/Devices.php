@@ -20,7 +20,8 @@ trait Devices
     public function beginLogin(): void
     {
         RequestStart::beginLogin(hrtime(true));
-        if ($this->loaded()?->login()->leaveEnded()) {
+        $hasEnded = $this->loaded()?->login()->leaveEnded();
+        if ($hasEnded) {
             $this->clear();
         }
     }
@@ -55,7 +56,7 @@ trait Devices
     /** Logs the user out everywhere, and returns the number of ended sessions. */
     public function endAllDevices(string|int|null $user = null): int
     {
-        return $this->revoke($user, null);
+        return $this->revoke($user, handle: null);
     }
 
     /**
@@ -81,7 +82,10 @@ trait Devices
     public function whyEnded(): ?Ended
     {
         $session = $this->current();
-        $reply = $session->cookieId === null ? null : $session->site->call('WHY', $session->cookieId);
+        if ($session->cookieId === null) {
+            return null;
+        }
+        $reply = $session->site->call('WHY', $session->cookieId);
         return $reply ? Users::endedOf($reply) : null;
     }
 
@@ -129,7 +133,10 @@ trait Devices
             return 0;
         }
         $this->beforeRevoking($user);
-        $endsOwn = $user === $session->user && ($handle === null || $handle === $session->findHandle());
+        $endsOwn = $user === $session->user;
+        if ($endsOwn && $handle !== null) {
+            $endsOwn = $handle === $session->findHandle();
+        }
         if ($endsOwn) {
             $session->login()->beforeOwnEnd();
         }

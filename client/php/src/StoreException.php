@@ -31,6 +31,20 @@ final class StoreException extends \RuntimeException
         return in_array($this->reason, $reasons, true);
     }
 
+    /** @internal Throws this error again, unless its reason is one of the given codes. */
+    public function throwUnless(string ...$reasons): void
+    {
+        if (!$this->is(...$reasons)) {
+            throw $this;
+        }
+    }
+
+    /** @internal Whether the reply was lost, so that the command may or may not have taken effect. */
+    public function isLostReply(): bool
+    {
+        return $this->is('', 'UNCERTAIN');
+    }
+
     /** @internal Returns the option that the server does not know, or an empty string for any other error. */
     public function unknownOption(): string
     {

@@ -4,14 +4,13 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
+use Cloakroom\Compat\OlderServer;
 use Cloakroom\StoreException;
 
 /** @internal A common interface to phpredis and Predis. It bypasses their key prefixes and serializers. */
 final class Connection
 {
     private const TOKEN_BYTES_MIN = 22;
-    /** The commands that older servers lack, and that follow others which would have revealed a plain Redis. */
-    private const NEWER = ['SESSION.READ', 'SESSION.UPDATE', 'SESSION.REMEMBER', 'SESSION.RESUME', 'SESSION.FORGET'];
 
     /**
      * @var \WeakMap<object, bool> For each client, whether its last reply was a nil that was accepted without checking
@@ -58,32 +57,37 @@ final class Connection
         foreach ($optional as $name => $arguments) {
             \array_push($all, $name, ...$arguments);
         }
+        $client = null;
+        $knownOptions = null;
         try {
             $redis = ($this->client)();
             $client = $redis instanceof \Redis ? new PhpRedis($redis) : new Predis($redis);
             $reply = $client->send($all, $age);
-            $isUnknown = $reply instanceof StoreException && isset($optional[$reply->unknownOption()]);
-            // If the last nil reply really belonged to an application command, replies are off by one, and this reply
-            // may contain another request's session.
-            $suspect = $reply === null ? $client->isSuspect() : self::$afterNil[$redis] ?? false;
-            $accepted = $isUnknown || ($expected && ($expected($reply) ?? !$suspect));
-            self::$afterNil[$redis] = $accepted && $reply === null;
-            if (!$accepted && !self::isInSync($client)) {
-                throw new StoreException('The connection had an unread reply');
+            if ($reply instanceof StoreException) {
+                $knownOptions = OlderServer::withoutUnknownOption($reply, $optional);
+            }
+            if ($knownOptions === null) {
+                self::requireOwnReply($redis, $client, $reply, $expected);
+            } else {
+                // An error that names this command's option is this command's reply.
+                self::$afterNil[$redis] = false;
             }
         } catch (\Throwable $e) {
-            ($client ?? null)?->reset();
+            $client?->reset();
             $this->discard?->__invoke();
             throw $e instanceof StoreException ? $e : new StoreException($e->getMessage(), $e);
         }
-        if ($isUnknown) {
-            return $this->call($args, $expected, $age, array_diff_key($optional, [$reply->unknownOption() => 0]));
+        if ($knownOptions !== null) {
+            return $this->call($args, $expected, $age, $knownOptions);
         }
-        return $reply instanceof StoreException ? throw self::withoutIds($reply, $args) : $reply;
+        if ($reply instanceof StoreException) {
+            throw self::withoutIds($reply, $args);
+        }
+        return $reply;
     }
 
     /**
-     * Sends an idempotent command, and sends it again if its outcome is unknown.
+     * Sends an idempotent command, and sends it once more if the reply is lost. A second loss throws.
      *
      * @param list<string|int> $args
      * @param (\Closure(mixed): ?bool)|null $expected as for call()
@@ -98,7 +102,9 @@ final class Connection
         try {
             return $this->call($args, $expected, $age, $optional);
         } catch (StoreException $e) {
-            $e->is('', 'UNCERTAIN') || throw $e;
+            if (!$e->isLostReply()) {
+                throw $e;
+            }
         }
         // With NOREUSE, SESSION.ROTATE would fail if its first attempt has taken effect.
         unset($optional['NOREUSE']);
@@ -113,7 +119,9 @@ final class Connection
      */
     public static function map(array $flat): array
     {
-        for ($map = [], $at = 1, $count = \count($flat); $at < $count; $at += 2) {
+        $map = [];
+        $count = \count($flat);
+        for ($at = 1; $at < $count; $at += 2) {
             $map[$flat[$at - 1]] = $flat[$at];
         }
         return $map;
@@ -145,7 +153,7 @@ final class Connection
         $secrets = array_filter($args, static fn ($word): bool => \strlen("$word") >= self::TOKEN_BYTES_MIN);
         $message = str_replace($secrets, '(redacted)', explode(', with args', $reply)[0]);
         if (preg_match('/^ERR unknown command .SESSION\./i', $reply)) {
-            $message = str_contains($reply, 'with: (redacted)') || \in_array($args[0], self::NEWER, true)
+            $message = OlderServer::lacksCommand($reply, $args[0])
                 ? "$message: this store needs a newer Cloakroom server"
                 : "ERR this is not a Cloakroom server: it has no $args[0]. "
                     . 'Connect the session store to cloakroom-server instead of Redis or Valkey';
@@ -153,10 +161,41 @@ final class Connection
         return $message === $reply ? $error : new StoreException($message);
     }
 
+    /**
+     * Throws unless `$reply` answers the command that was just sent, by the rule "requests are isolated".
+     *
+     * Suppose that a command of the application has timed out, and its reply arrives later. Every command then gets the
+     * reply to the one before it, which may be another browser's session. A nil reply does not show whose it is. So
+     * once one has been accepted, the next reply must be recognized or checked.
+     *
+     * @param (\Closure(mixed): ?bool)|null $expected as for call()
+     */
+    private static function requireOwnReply(
+        object $redis,
+        PhpRedis|Predis $client,
+        mixed $reply,
+        ?\Closure $expected,
+    ): void {
+        $isAccepted = $expected === null ? false : $expected($reply);
+        if ($isAccepted === null) {
+            $isSuspect = $reply === null ? $client->isSuspect() : self::$afterNil[$redis] ?? false;
+            $isAccepted = !$isSuspect;
+        }
+        self::$afterNil[$redis] = $isAccepted && $reply === null;
+        if ($isAccepted) {
+            return;
+        }
+        $isInSync = self::isInSync($client);
+        if (!$isInSync) {
+            throw new StoreException('The connection had an unread reply');
+        }
+    }
+
     /** Checks with ECHO that replies match their commands. A permission error that names ECHO also proves it. */
     private static function isInSync(PhpRedis|Predis $client): bool
     {
-        $reply = $client->send(['ECHO', $nonce = bin2hex(random_bytes(8))]);
+        $nonce = bin2hex(random_bytes(8));
+        $reply = $client->send(['ECHO', $nonce]);
         return $reply instanceof StoreException ? stripos($reply->getMessage(), "'echo'") !== false : $reply === $nonce;
     }
 }

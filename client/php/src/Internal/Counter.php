@@ -22,9 +22,12 @@ final class Counter
         try {
             $sum = $session->site->call('INCR', $session->id, [$key, $amount], static fn ($sum) => $sum === $expected);
         } catch (StoreException $e) {
-            return $e->is('NOSESSION') ? null : throw $e;
+            $e->throwUnless('NOSESSION');
+            return null;
         }
-        $sum = $sum === $expected ? $sum : self::checked($session, $key, $sum, $expected);
+        if ($sum !== $expected) {
+            $sum = self::checked($session, $key, $sum, $expected);
+        }
         $session->record->fields[$key] = "$sum";
         $session->version++;
         return $sum;

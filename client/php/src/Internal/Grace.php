@@ -55,10 +55,15 @@ final class Grace
         $fields = [];
         foreach ($this->liveNames() as $name) {
             $hidden = self::startingWith("$name:", $this->fields);
-            foreach ($renews || $hidden ? $changed : [] as $key) {
-                $hidden["$name:$key"] = $name === self::name($id) && !$renews
-                    ? '#' . ($after[$key] ?? '')
-                    : $hidden["$name:$key"] ?? '#' . ($before[$key] ?? '');
+            $keysToHide = $renews || $hidden ? $changed : [];
+            // A superseded id sees its own changes. Every other old id keeps the first value that was hidden from it.
+            $isOwnChange = !$renews && $name === self::name($id);
+            foreach ($keysToHide as $key) {
+                if ($isOwnChange) {
+                    $hidden["$name:$key"] = '#' . ($after[$key] ?? '');
+                } else {
+                    $hidden["$name:$key"] ??= '#' . ($before[$key] ?? '');
+                }
             }
             $fields += [$name => $this->fields[$name]] + $hidden;
         }
@@ -71,7 +76,8 @@ final class Grace
      */
     public function view(string $id, array $fields): array
     {
-        foreach (self::startingWith($prefix = self::name($id) . ':', $this->fields) as $name => $value) {
+        $prefix = self::name($id) . ':';
+        foreach (self::startingWith($prefix, $this->fields) as $name => $value) {
             $fields[substr($name, strlen($prefix))] = substr($value, 1);
         }
         return array_diff($fields, ['']);

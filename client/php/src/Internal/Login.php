@@ -4,52 +4,54 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
+use Cloakroom\Compat\OlderServer;
 use Cloakroom\StoreException;
 
-/** @internal Saves a request's logins, unless that would undo a concurrent logout. */
+/**
+ * @internal Stores a request's logins, unless that would undo a concurrent logout. Start reading at store().
+ *
+ * The request chooses the new id before it sends anything, so a login's command can be repeated after a lost reply.
+ * Renewal::rotate() and Session::create() tell what happens then.
+ */
 final class Login
 {
     /** Whether this login replaces another of the user's sessions, and is therefore exempt from the session limit. */
     public bool $replacesDevice = false;
     /** When the password was checked, in Unix milliseconds, if that was in an earlier request. */
     public ?int $authAt = null;
-    /** The cached result of hasEnded(), for when the session is gone from the server. */
-    public ?bool $ended = null;
-    /** @var list<string> The secrets in the browser's "remember me" cookies, if the login has checked a password. */
+    /** @var list<string> The secrets in the browser's remember cookies, if the login has checked a password. */
     public array $secrets = [];
     /** @var list<string> The handles of the remembered sessions that a login has ended through these secrets. */
     public array $forgotten = [];
 
-    /**
-     * @var array{string, array<string>, array<string>, array<true>}|null The user, the request's fields, the server's
-     *     fields and the updated fields at the last isLive().
-     */
-    private ?array $checked = null;
-    private ?DuplicateLogin $twin = null;
+    private LoginGuard $guard = LoginGuard::AskServer;
+    /** What the last isLive() has found. */
+    private ?ConcurrentChanges $concurrent = null;
+    private ?DuplicateLogin $duplicate = null;
 
     public function __construct(private readonly Session $session)
     {
     }
 
     /**
-     * Returns the id under which a form that is sent twice logs in as one device, or null if it can have no twins.
-     * Only a request that has checked a credential may ask.
+     * Returns the id under which a form that is sent twice logs in as one device, or null if this request can have no
+     * duplicate. Only a request that has checked a credential may ask.
      */
     public function derivedId(string $user, bool $isReauth = false): ?string
     {
-        $this->twin = DuplicateLogin::of($this->session, $user, $isReauth);
-        return $this->twin?->id;
+        $this->duplicate = DuplicateLogin::of($this->session, $user, $isReauth);
+        return $this->duplicate?->id;
     }
 
     /**
-     * Logs in under `$id`, and invalidates all earlier ids. The current id may be reused only if this request generated
-     * it for an anonymous session. In place of a derivedId(), the session may get a random id.
+     * Logs in under `$id`, by the rule "a login ends all earlier ids". The current id may be reused only if this
+     * request generated it for an anonymous session. In place of a derivedId(), the session may get a random id.
      *
      * @param array<mixed> $data
      */
     public function logIn(string $user, array $data, #[\SensitiveParameter] string $id): void
     {
-        $this->store($user, $data, $id, $this->authAt ?? $this->session->start);
+        $this->store($user, $data, $id, $this->since());
     }
 
     /**
@@ -62,9 +64,9 @@ final class Login
     {
         if ($this->session->user === '') {
             $this->session->renewal()->renew($data, $id);
-        } else {
-            $this->store($this->session->user, $data, $id, null);
+            return;
         }
+        $this->store($this->session->user, $data, $id, since: null);
     }
 
     /**
@@ -74,43 +76,71 @@ final class Login
     public function prepareAnonymousLogin(): void
     {
         $session = $this->session;
-        if ($session->state === State::Anonymous && $session->site->justReplaced($session->id) !== null) {
-            $session->reset();
+        if ($session->state === State::Anonymous) {
+            $replacedAgo = $session->site->justReplaced($session->id);
+            if ($replacedAgo !== null) {
+                $session->reset();
+            }
         }
         $session->cookieWasReplaced = false;
     }
 
-    /**
-     * Assigns a session to `$user`, who logged in at `$authAt` although the server still has the session as anonymous.
-     * The session keeps its id, except under the strict-login policy.
-     *
-     * @param array<mixed> $data
-     */
-    public function claim(string $user, array $data, int $authAt): void
-    {
-        $session = $this->session;
-        // Write the metadata first, because SESSION.SET fails if the session has been logged out.
-        $session->site->call('SET', $session->id, $session->site->meta());
-        try {
-            $session->put($session->id, $user, $data, 'XX', $authAt);
-        } catch (StoreException $e) {
-            $e->is('USERMISMATCH') || throw $e;
-            $id = $session->makeId($user);
-            $session->renewal()->rotate($id, $user, $session->draft($id, $user, $data), ['USER', $user], $authAt);
-        }
-    }
-
-    /** Whether the session was logged out elsewhere. If so, no login is saved, since it may come from stale data. */
+    /** Whether another request has ended this request's login. Asks the server, unless the answer is known. */
     public function hasEnded(): bool
     {
-        $session = $this->session;
-        if ($this->ended === null && $session->user !== '') {
-            $this->ended = $this->isLive() ? null : true;
+        if ($this->guard === LoginGuard::AskServer && $this->session->user !== '') {
+            $isLive = $this->isLive();
+            if (!$isLive) {
+                $this->markEnded();
+            }
         }
-        return $this->ended || $session->firstLogin?->login()->hasEnded();
+        if ($this->guard === LoginGuard::Refuse) {
+            return true;
+        }
+        return $this->session->firstLogin?->login()->hasEnded() ?? false;
     }
 
-    /** Notes the session's concurrent changes before a logout, in case the request logs in again with stale data. */
+    /** Returns whether the stored session still belongs to this request's user, and reads its concurrent changes. */
+    public function isLive(): bool
+    {
+        $session = $this->session;
+        $latest = new Session($session->site);
+        $exists = $latest->open($session->id, ['NOTOUCH']);
+        if (!$exists || $latest->user !== $session->user) {
+            return false;
+        }
+        if ($latest->version > $session->seen) {
+            $session->loadUpdates();
+        }
+        $read = $session->fields();
+        $this->concurrent = new ConcurrentChanges($session->user, $read, $latest->fields(), $session->updated);
+        return true;
+    }
+
+    /** Records that another request has ended the login. A login that was already allowed stays allowed. */
+    public function markEnded(): void
+    {
+        if ($this->guard === LoginGuard::AskServer) {
+            $this->guard = LoginGuard::Refuse;
+        }
+    }
+
+    /** Allows a new login after an ended one, because the framework has authenticated the user again. */
+    public function allow(): void
+    {
+        $this->guard = LoginGuard::Allow;
+        $this->session->firstLogin = null;
+    }
+
+    /** Ends the effect of allow() once the request has a stored session again, because that session can end too. */
+    public function afterStore(): void
+    {
+        if ($this->guard === LoginGuard::Allow) {
+            $this->guard = LoginGuard::AskServer;
+        }
+    }
+
+    /** Reads the session's concurrent changes before a logout, in case the request logs in again with stale data. */
     public function beforeLogout(): void
     {
         try {
@@ -124,11 +154,12 @@ final class Login
     public function beforeOwnEnd(): void
     {
         try {
-            $this->ended = $this->hasEnded();
+            $hasEnded = $this->hasEnded();
         } catch (StoreException) {
             // Attempt the logout even though the check failed.
-            $this->ended = true;
+            $hasEnded = true;
         }
+        $this->guard = $hasEnded ? LoginGuard::Refuse : LoginGuard::Allow;
     }
 
     /**
@@ -138,36 +169,45 @@ final class Login
     public function leaveEnded(): bool
     {
         $session = $this->session;
-        if ($session->state !== State::Ended && !$this->hasEnded()) {
-            return false;
+        if ($session->state !== State::Ended) {
+            $hasEnded = $this->hasEnded();
+            if (!$hasEnded) {
+                return false;
+            }
         }
         $this->allow();
-        if ($session->site->justReplaced($session->id) !== null) {
+        // If a login has just replaced the id, it may be this request's duplicate, which needs the data to join it.
+        $replacedAgo = $session->site->justReplaced($session->id);
+        if ($replacedAgo !== null) {
             return false;
         }
         $session->reset();
         return true;
     }
 
-    /** Allows a new login after an ended one, because the framework has authenticated the user again. */
-    public function allow(): void
-    {
-        [$this->ended, $this->session->firstLogin] = [false, null];
-    }
-
-    /** Allows a logged-out session to log in again under the same id. Returns false on servers before 0.4.0. */
+    /** Allows a logged-out session to log in again under the same id. Returns false if the server cannot do that. */
     public function forgetLogout(): bool
     {
-        $session = $this->session;
-        $args = ['SESSION.SAVE', $session->site->namespace, $session->id, 'XX', 'RESTART'];
+        $site = $this->session->site;
+        $args = ['SESSION.SAVE', $site->namespace, $this->session->id, 'XX', 'RESTART'];
         try {
-            return (bool) $session->site->connection->call($args);
+            return (bool) $site->connection->call($args);
         } catch (StoreException $e) {
-            return $e->is('ERR') ? false : throw $e;
+            if (OlderServer::lacksSave($e)) {
+                return false;
+            }
+            throw $e;
         }
     }
 
     /**
+     * Stores a login in the first way that applies:
+     *
+     * 1. joinDuplicate(), if the same form was sent twice and the other request was faster.
+     * 2. keepId(), if no browser knows the session's id yet.
+     * 3. rotateSession(), if the request's session is anonymous or already the user's. This is the ordinary login.
+     * 4. startNewSession() otherwise.
+     *
      * @param array<mixed> $data
      * @param RequestStart|int|null $since from when a revocation refuses the login, if it continues the session
      */
@@ -178,23 +218,72 @@ final class Login
         RequestStart|int|null $since,
     ): void {
         $session = $this->session;
-        $twin = $this->twin?->id === $id ? $this->twin : null;
-        if ($twin?->join($user, $data)) {
+        $isJoined = $this->joinDuplicate($user, $data, $id);
+        if ($isJoined) {
             return;
         }
-        if (($session->state === State::Ended && $this->ended !== false) || $this->hasEnded()) {
-            throw Session::ended();
-        }
-        // Create an anonymous session first, because only SESSION.ROTATE can log in past the session limit.
+        $this->refuseIfEnded();
         if ($this->replacesDevice && $session->state === State::New) {
+            // Only SESSION.ROTATE can log in past the session limit, so the login needs a placeholder to rotate.
             $session->create(Ids::make($id), '', []);
         }
         if ($session->isStored() && $id === $session->id) {
-            $session->put($id, $user, $data, 'XX', $since) || throw Session::ended();
-        } elseif ($this->continueSession($user, $data, $id, $since, hasTwins: $twin !== null)) {
-            $this->carryOver($this->checked);
-        } elseif (!$twin?->join($user, $data)) {
-            $this->replaceSession($user, $data, $twin ? $session->makeId($user) : $id);
+            $this->keepId($user, $data, $since);
+            return;
+        }
+        $isRotated = $this->rotateSession($user, $data, $id, $since);
+        if ($isRotated) {
+            return;
+        }
+        // The duplicate may have rotated the session between this request's first look and its own attempt.
+        $isJoined = $this->joinDuplicate($user, $data, $id);
+        if ($isJoined) {
+            return;
+        }
+        // A derived id may only continue the cookie's session. A new session gets a random one.
+        $newId = $this->isDerived($id) ? $session->makeId($user) : $id;
+        $this->startNewSession($user, $data, $newId);
+    }
+
+    /**
+     * Upholds the rule "what has ended stays ended". Suppose that this request has read Ana's session, and that another
+     * request then logs her out. Her name is still in this request's data, and storing it would log her in again.
+     */
+    private function refuseIfEnded(): void
+    {
+        if ($this->session->state === State::Ended && $this->guard !== LoginGuard::Allow) {
+            throw Session::ended();
+        }
+        $hasEnded = $this->hasEnded();
+        if ($hasEnded) {
+            throw Session::ended();
+        }
+    }
+
+    /**
+     * Continues in the session that a duplicate login has just stored. Returns false if there is none.
+     *
+     * @param array<mixed> $data
+     */
+    private function joinDuplicate(string $user, array $data, #[\SensitiveParameter] string $id): bool
+    {
+        if (!$this->isDerived($id)) {
+            return false;
+        }
+        return $this->duplicate->join($user, $data);
+    }
+
+    /**
+     * Logs in under the id that this request has generated and stored.
+     *
+     * @param array<mixed> $data
+     */
+    private function keepId(string $user, array $data, RequestStart|int|null $since): void
+    {
+        assert($this->session->isStored());
+        $isStored = $this->session->put($this->session->id, $user, $data, 'XX', $since);
+        if (!$isStored) {
+            throw Session::ended();
         }
     }
 
@@ -203,30 +292,35 @@ final class Login
      *
      * @param array<mixed> $data
      */
-    private function continueSession(
+    private function rotateSession(
         string $user,
         array $data,
         #[\SensitiveParameter] string $id,
         RequestStart|int|null $since,
-        bool $hasTwins,
     ): bool {
         $session = $this->session;
-        if (!$session->isStored() || !in_array($session->user, ['', $user], true)) {
+        if (!$session->isStored() || !$session->canContinueAs($user)) {
             return false;
         }
-        if ($session->user === '') {
+        $wasAnonymous = $session->user === '';
+        if ($wasAnonymous) {
             // The browser's remembered session must not count toward the session limit.
             $this->forgotten = (new Remembered($session))->forgetOwn($user, $this->secrets);
         }
-        $options = $session->user === '' ? ['USER', $user] : ['REAUTH'];
-        array_push($options, ...($this->replacesDevice ? ['MAX', 0, 'EVICT'] : []));
-        $isLoggedIn = $session->user !== '';
+        $options = $wasAnonymous ? ['USER', $user] : ['REAUTH'];
+        if ($this->replacesDevice) {
+            array_push($options, 'MAX', 0, 'EVICT');
+        }
         $record = $session->draft($id, $user, $data);
-        if (!$session->renewal()->rotate($id, $user, $record, $options, $since, $hasTwins)) {
+        $isRotated = $session->renewal()->rotate($id, $user, $record, $options, $since, $this->isDerived($id));
+        if (!$isRotated) {
             return false;
         }
-        // The server has merged the changes of a user's session by itself.
-        $this->checked = $isLoggedIn ? null : $this->checked;
+        if (!$wasAnonymous) {
+            // The server has merged the changes of a user's session by itself.
+            $this->concurrent = null;
+        }
+        $this->applyConcurrentChanges($this->concurrent);
         return true;
     }
 
@@ -235,76 +329,101 @@ final class Login
      *
      * @param array<mixed> $data
      */
-    private function replaceSession(string $user, array $data, #[\SensitiveParameter] string $id): void
+    private function startNewSession(string $user, array $data, #[\SensitiveParameter] string $id): void
     {
-        $session = $this->session;
-        $old = $session->isStored() ? $session->id : null;
+        $previousId = $this->session->isStored() ? $this->session->id : null;
         try {
-            $this->create($id, $user, $data);
-        } finally {
-            if ($old !== null && $session->id === $id) {
-                $session->site->destroy($old, isOwn: true);
-            } elseif (!in_array($session->user, ['', $user, $session->userRead], true)) {
-                // End the session, or the browser would stay logged in as a user that the page only set temporarily.
-                $session->logOut();
+            // Read the previous session before the new one can evict it, and again afterwards. An update of all
+            // sessions that runs in between would otherwise reach only the previous one.
+            $previous = $this->previousLogin();
+            $isPreviousLive = false;
+            if ($previous?->session->user === $user) {
+                $isPreviousLive = $previous->isLive();
             }
+            if ($isPreviousLive) {
+                $this->session->create($id, $user, $data, $this->since());
+                $previous->isLive();
+            } else {
+                $this->resumeOrCreate($user, $data, $id);
+            }
+            $this->applyConcurrentChanges($previous?->concurrent);
+        } finally {
+            $this->endPreviousSession($previousId, $user, $id);
         }
     }
 
+    /** Returns the login from which the request may have copied its data, detached from the coming new session. */
+    private function previousLogin(): ?self
+    {
+        if ($this->session->user === '' && $this->concurrent === null) {
+            return $this->session->firstLogin?->login();
+        }
+        $previous = new self(clone $this->session);
+        $previous->concurrent = $this->concurrent;
+        return $previous;
+    }
+
     /**
-     * Logs in with the browser's remembered session, or else with a new one.
+     * Logs in with the device of the browser's remember cookie, or else with a new one.
      *
      * @param array<mixed> $data
      */
-    private function create(#[\SensitiveParameter] string $id, string $user, array $data): void
+    private function resumeOrCreate(string $user, array $data, #[\SensitiveParameter] string $id): void
     {
+        if ($this->secrets) {
+            $isResumed = (new Remembered($this->session))->logIn($this->secrets, $user, $data, $id);
+            if ($isResumed) {
+                return;
+            }
+        }
+        $this->session->create($id, $user, $data, $this->since());
+    }
+
+    /** Ends the previous session if the new one is stored under `$id`. This also runs after an exception. */
+    private function endPreviousSession(
+        #[\SensitiveParameter] ?string $previousId,
+        string $user,
+        #[\SensitiveParameter] string $id,
+    ): void {
         $session = $this->session;
-        $source = new self(clone $session);
-        $source->checked = $this->checked;
-        $source = $session->user === '' && $this->checked === null ? $session->firstLogin?->login() : $source;
-        // Read the old session before the new one can evict it, and again afterwards to catch a concurrent update.
-        $isLive = $source?->session->user === $user && $source->isLive();
-        if ($isLive || !$this->secrets || !(new Remembered($session))->logIn($this->secrets, $user, $data, $id)) {
-            $session->create($id, $user, $data, $this->authAt ?? $session->start);
+        if ($previousId !== null && $session->id === $id) {
+            $session->site->destroy($previousId, isOwn: true);
+            return;
         }
-        if ($isLive) {
-            $source->isLive();
+        // A page has acted as another user, has stored that, and now fails to switch back. The browser must not stay
+        // logged in as that user.
+        $hasTemporaryUser = !in_array($session->user, ['', $user, $session->userRead], true);
+        if ($hasTemporaryUser) {
+            $session->logOut();
         }
-        $this->carryOver($source?->checked);
     }
 
     /**
-     * If the same user was logged in before, the data may have been copied from that session. So its concurrent changes
-     * and updates are applied to the new login.
-     *
-     * @param array{string, array<string>, array<string>, array<true>}|null $checked
+     * If the same user was logged in before, the login's data may have been copied from that session. What other
+     * requests have stored there meanwhile is then applied to the login, by the rule "an update of all sessions stays".
      */
-    private function carryOver(?array $checked): void
+    private function applyConcurrentChanges(?ConcurrentChanges $concurrent): void
     {
-        [$session, $this->checked] = [$this->session, null];
-        [$user, $read, $latest, $updated] = $checked;
-        if ($user !== $session->user) {
+        $session = $this->session;
+        $this->concurrent = null;
+        if ($concurrent?->user !== $session->user) {
             return;
         }
-        $session->updated = $updated;
-        $missed = Changes::missed($read, $session->fields(), $latest, $updated);
+        $session->updated = $concurrent->updated;
+        $missed = Changes::missed($concurrent->read, $session->fields(), $concurrent->latest, $concurrent->updated);
         if ($missed) {
             $session->version = $session->write('SET', Changes::options($missed, $session->site->codec));
         }
     }
 
-    /** Returns whether the stored session still belongs to this request's user. */
-    public function isLive(): bool
+    private function isDerived(#[\SensitiveParameter] string $id): bool
     {
-        $session = $this->session;
-        $now = new Session($session->site);
-        if (!$now->open($session->id, ['NOTOUCH']) || $now->user !== $session->user) {
-            return false;
-        }
-        if ($now->version > $session->seen) {
-            $session->loadUpdates();
-        }
-        $this->checked = [$session->user, $session->fields(), $now->fields(), $session->updated];
-        return true;
+        return $this->duplicate?->id === $id;
+    }
+
+    /** Returns the time for the rule "a revocation refuses earlier logins". */
+    private function since(): RequestStart|int
+    {
+        return $this->authAt ?? $this->session->start;
     }
 }

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
+use Cloakroom\Compat\OlderServer;
 use Cloakroom\StoreException;
 
 /** @internal Migrates a session from a plain Redis key into a managed store. */
@@ -12,30 +13,35 @@ final class Migration
     /** Migrates a session from the previous store after open() found none. Returns false if its login was revoked. */
     public static function run(Session $session, #[\SensitiveParameter] string $id): bool
     {
-        [$old, $refusal] = [$session->site->oldKeys, null];
+        $old = $session->site->oldKeys;
         if ($old === null) {
             return true;
         }
-        if ($data = $old->read($id)) {
+        $isRevoked = false;
+        $data = $old->read($id);
+        if ($data) {
             try {
                 self::store($session, $id, $data, $old->takeover->since);
                 $old->moved($id, $session->lifetime());
-            } catch (\Throwable $refusal) {
-                $old->giveUp($refusal);
+            } catch (\Throwable $e) {
+                $old->giveUp($e);
+                $isRevoked = $e instanceof StoreException && $e->is('REVOKED');
             }
         }
         // Read the session again even if the previous store had none: another request may just have migrated it.
-        if (!$session->open($id)) {
+        $exists = $session->open($id);
+        if (!$exists) {
             $old->delete($id);
         }
-        return !($refusal instanceof StoreException && $refusal->is('REVOKED'));
+        return !$isRevoked;
     }
 
     /** @param array<mixed> $data */
     private static function store(Session $session, #[\SensitiveParameter] string $id, array $data, int $since): void
     {
         $site = $session->site;
-        if (($user = $site->userOf($data)) === '') {
+        $user = $site->userOf($data);
+        if ($user === '') {
             // A session that looks anonymous may contain an undetected login. Migrate it with SESSION.SAVE, the only
             // command that rejects such a session after SESSION.REVOKEALL.
             $args = ['SESSION.SAVE', $site->namespace, $id, 'NX', 'IDLE', $session->lifetime(), ...$site->meta()];
@@ -44,8 +50,9 @@ final class Migration
                 $site->connection->callWithRetry([...$args, 'AUTHAT', $since, ...$fields]);
                 return;
             } catch (StoreException $e) {
-                // Servers before 0.4.0 lack SESSION.SAVE.
-                $e->is('ERR', 'NOPERM') || throw $e;
+                if (!$e->is('NOPERM') && !OlderServer::lacksSave($e)) {
+                    throw $e;
+                }
             }
         }
         $session->put($id, $user, $data, 'NX', $user === '' ? null : $since);

@@ -51,8 +51,18 @@ final class OldKeys
     {
         try {
             $text = $this->connection->call(['GET', $this->takeover->prefix . $id]);
-            $data = !$text || $this->hasMoved($id) ? [] : ($this->decode)($text);
-            return $data ?? throw new \UnexpectedValueException('Its data cannot be decoded');
+            if (!$text) {
+                return [];
+            }
+            $hasMoved = $this->hasMoved($id);
+            if ($hasMoved) {
+                return [];
+            }
+            $data = ($this->decode)($text);
+            if ($data === null) {
+                throw new \UnexpectedValueException('Its data cannot be decoded');
+            }
+            return $data;
         } catch (\Throwable $e) {
             $this->giveUp($e);
             return [];
@@ -66,8 +76,11 @@ final class OldKeys
             if ($error->is('NOSESSION', 'REVOKED')) {
                 return;
             }
-            $isFinal = $error->is('TOOBIG', 'QUOTA', 'SESSLIMIT', 'BLOCKED', 'USERMISMATCH', 'WRONGTYPE');
-            $isFinal || str_starts_with($error->getMessage(), 'ERR user has ') || throw $error;
+            $isFinal = $error->is('TOOBIG', 'QUOTA', 'SESSLIMIT', 'BLOCKED', 'USERMISMATCH', 'WRONGTYPE')
+                || str_starts_with($error->getMessage(), 'ERR user has ');
+            if (!$isFinal) {
+                throw $error;
+            }
         }
         ($this->log)("Cloakroom: a session of \"$this->namespace\" cannot migrate, so its browser gets a new one: "
             . $error->getMessage());
@@ -91,7 +104,9 @@ final class OldKeys
         try {
             $this->store->callWithRetry($args);
         } catch (StoreException $e) {
-            $e->is('QUOTA', 'NOSESSION') ? $this->delete($id) : throw $e;
+            // Without the second marker, the key could be migrated again, so it cannot be kept.
+            $e->throwUnless('QUOTA', 'NOSESSION');
+            $this->delete($id);
         }
     }
 
@@ -102,8 +117,11 @@ final class OldKeys
 
     private function hasMoved(string $id): bool
     {
-        return $this->connection->call(['EXISTS', $this->mark($id)])
-            || $this->store->call(['SESSION.GET', $this->markId($id), 'NODATA', 'NS', $this->namespace]);
+        $hasMarkerKey = $this->connection->call(['EXISTS', $this->mark($id)]);
+        if ($hasMarkerKey) {
+            return true;
+        }
+        return (bool) $this->store->call(['SESSION.GET', $this->markId($id), 'NODATA', 'NS', $this->namespace]);
     }
 
     /**

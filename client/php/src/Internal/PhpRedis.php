@@ -36,7 +36,8 @@ final class PhpRedis
         if ($this->settings?->pending || !$this->isConnected()) {
             $this->restore();
         } else {
-            $this->settings = self::$known[$this->redis] = new PhpRedisSettings($this->redis);
+            $this->settings = new PhpRedisSettings($this->redis);
+            self::$known[$this->redis] = $this->settings;
         }
         // phpredis 5 reconnects in the middle of a reply, and then waits forever for the rest of a string.
         $mayHang = \in_array($args[0], self::WITH_STRINGS, true) && (int) phpversion('redis') < 6;
@@ -48,7 +49,10 @@ final class PhpRedis
         } catch (\RedisException $e) {
             // Reconnect and retry, as the server may have closed an idle connection. An ECHO is not retried, because
             // its purpose is to check the old connection.
-            $this->isConnected() || $args[0] === 'ECHO' ? throw $e : $this->restore();
+            if ($this->isConnected() || $args[0] === 'ECHO') {
+                throw $e;
+            }
+            $this->restore();
             return $this->exchangeWithoutReconnect($args, $age);
         }
     }
@@ -91,14 +95,21 @@ final class PhpRedis
         $redis->clearLastError();
         $start = hrtime(true);
         try {
-            $age && array_push($args, 'AUTHAGE', $age());
+            if ($age !== null) {
+                array_push($args, 'AUTHAGE', $age());
+            }
             $reply = $redis->rawCommand(...$args);
         } catch (\RedisException $e) {
             $error = new StoreException($e->getMessage(), $e);
-            return $error->is('') ? throw $e : $error;
+            $isConnectionFailure = $error->is('');
+            if ($isConnectionFailure) {
+                throw $e;
+            }
+            return $error;
         }
         // A reply that breaks off within a line comes back as null, or as the part that has arrived.
-        if ($reply === null || ($timeout > 0 && (hrtime(true) - $start) / 1e9 >= $timeout - 0.001)) {
+        $hasTimedOut = $timeout > 0 && (hrtime(true) - $start) / 1e9 >= $timeout - 0.001;
+        if ($reply === null || $hasTimedOut) {
             throw new \RedisException('The reply is incomplete');
         }
         if ($reply !== false) {
@@ -115,7 +126,8 @@ final class PhpRedis
      */
     private function restore(): void
     {
-        if (($settings = $this->settings) === null) {
+        $settings = $this->settings;
+        if ($settings === null) {
             return;
         }
         $settings->pending = true;
@@ -123,8 +135,11 @@ final class PhpRedis
             if (!$this->isConnected() && $settings->complete) {
                 $settings->connect($this->redis);
             }
-            if ($settings->database !== 0 && $this->redis->select($settings->database) !== true) {
-                throw new \RedisException('The database cannot be selected');
+            if ($settings->database !== 0) {
+                $isSelected = $this->redis->select($settings->database);
+                if ($isSelected !== true) {
+                    throw new \RedisException('The database cannot be selected');
+                }
             }
         } catch (\RedisException $e) {
             $this->redis->close();

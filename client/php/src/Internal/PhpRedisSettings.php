@@ -28,7 +28,8 @@ final class PhpRedisSettings
         $this->address = [$redis->getHost(), $redis->getPort(), $redis->getTimeout()];
         $this->readTimeout = $redis->getReadTimeout();
         $this->auth = $redis->getAuth();
-        $hasTls = $timedOut = false;
+        $hasTls = false;
+        $timedOut = false;
         foreach (get_resources('stream') + get_resources('persistent stream') as $stream) {
             $state = @stream_get_meta_data($stream);
             $hasTls = $hasTls || isset($state['crypto']);
@@ -46,8 +47,11 @@ final class PhpRedisSettings
         $redis->connect(...[...$this->address, null, 0, max(0, $this->readTimeout), ...$context]);
         foreach ($this->options as $option => $value) {
             // The value of OPT_SCAN is a set of flags, which are set one by one.
-            foreach ($option === \Redis::OPT_SCAN ? array_filter([$value & 1, $value & 2]) : [$value] as $each) {
-                $redis->getOption($option) === $value || $redis->setOption($option, $each);
+            $parts = $option === \Redis::OPT_SCAN ? array_filter([$value & 1, $value & 2]) : [$value];
+            foreach ($parts as $part) {
+                if ($redis->getOption($option) !== $value) {
+                    $redis->setOption($option, $part);
+                }
             }
         }
     }

@@ -43,8 +43,8 @@ final class Record
         if (!\is_array($fields) || \count($fields) % 2) {
             return null;
         }
-        foreach ($fields as $word) {
-            if (!\is_string($word)) {
+        foreach ($fields as $element) {
+            if (!\is_string($element)) {
                 return null;
             }
         }
@@ -64,7 +64,10 @@ final class Record
     /** Whether the record belongs to the id, or null if version 0.2.0 wrote it without a digest. */
     public function belongsTo(string $id): ?bool
     {
-        return $this->digest === '' ? null : $this->digest === Ids::digest($id) || $this->grace?->has($id);
+        if ($this->digest === '') {
+            return null;
+        }
+        return $this->digest === Ids::digest($id) || $this->grace?->has($id);
     }
 
     public function differsFrom(self $old): bool
@@ -81,9 +84,11 @@ final class Record
      */
     public function changesFrom(self $old, Codec $codec, array $omitted = []): array
     {
-        [$before, $after] = [$old->all(), $this->all()];
+        $before = $old->all();
+        $after = $this->all();
         if ($omitted) {
-            [$before, $after] = [array_diff_key($before, $omitted), array_diff_key($after, $omitted)];
+            $before = array_diff_key($before, $omitted);
+            $after = array_diff_key($after, $omitted);
         }
         $gone = array_keys(array_diff_key($before, $after));
         $changed = Connection::pairs('FIELDS', $codec->encrypted(array_diff_assoc($after, $before)));

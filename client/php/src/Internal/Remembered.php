@@ -4,9 +4,18 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
+use Cloakroom\Compat\OlderServer;
 use Cloakroom\StoreException;
 
-/** @internal The server's side of a "remember me" cookie: a secret that resumes the session, and ends with it. */
+/**
+ * @internal The server's side of a linked cookie: a secret that resumes the device's session, and ends with it.
+ *
+ *     issue(), replace()       get the secret for a cookie
+ *     forget(), forgetOwn()    end the device of a secret
+ *     resumeDevice()           an automatic login with a linked cookie
+ *     logInWithout()           an automatic login with a cookie that can resume nothing
+ *     logIn()                  a password login that continues the device of the browser's cookie
+ */
 final class Remembered
 {
     /** The login time of a cookie that does not tell when it was issued. Every recorded revocation is later. */
@@ -39,12 +48,19 @@ final class Remembered
      */
     public function issue(int $seconds, #[\SensitiveParameter] ?string $kept = null): ?string
     {
-        // The server would count an id that was just replaced as reuse.
-        if ($this->session->id === $this->session->cookieId && $this->site->justReplaced($this->session->id) !== null) {
-            throw Session::ended();
+        $session = $this->session;
+        if ($session->id === $session->cookieId) {
+            // The server would count an id that was just replaced as reuse.
+            $replacedAgo = $this->site->justReplaced($session->id);
+            if ($replacedAgo !== null) {
+                throw Session::ended();
+            }
         }
-        $args = ['SESSION.REMEMBER', $this->session->id, max(0, min($seconds, Site::MAX_SECONDS))];
-        array_push($args, 'NS', $this->site->namespace, ...($kept === null ? [] : ['SECRET', $kept]));
+        $seconds = max(0, min($seconds, Site::MAX_SECONDS));
+        $args = ['SESSION.REMEMBER', $session->id, $seconds, 'NS', $this->site->namespace];
+        if ($kept !== null) {
+            array_push($args, 'SECRET', $kept);
+        }
         return $this->call($args)['secret'] ?? null;
     }
 
@@ -69,7 +85,8 @@ final class Remembered
         try {
             $this->call(['SESSION.REMEMBER', Ids::make(), 1, 'NS', $this->site->namespace]);
         } catch (StoreException $e) {
-            $e->is('NOSESSION') || throw $e;
+            // The id is made up, so this error shows that the command itself works.
+            $e->throwUnless('NOSESSION');
         }
         return !$this->isUnavailable;
     }
@@ -89,13 +106,15 @@ final class Remembered
     public function forgetOwn(string $user, #[\SensitiveParameter] array $secrets): array
     {
         $own = $this->sessionsOf($user, $secrets);
-        array_map($this->forget(...), $own);
+        foreach ($own as $secret) {
+            $this->forget($secret);
+        }
         return array_map(strval(...), array_keys($own));
     }
 
     /**
      * Logs in automatically, by resuming the secret's session, which must belong to the user in `$data`. Returns false
-     * if the secret has ended. The request's earlier session ends.
+     * if the secret has ended. The request's previous session ends.
      *
      * @param array<mixed> $data
      */
@@ -107,7 +126,8 @@ final class Remembered
         }
         // Switch only once the data is stored. A cookie for a session without its user's key would log the device out.
         $record = $this->session->draft($device->id, $user, $data);
-        $device->adopt($device->id, $user, $device->write('SET', $this->site->meta(), $record), $record);
+        $version = $device->write('SET', $this->site->meta(), $record);
+        $device->adopt($device->id, $user, $version, $record);
         $device->prolong();
         if (!Ids::isOwn($device->id)) {
             // In a cluster, the server issues its own token if the session is outside its user's shard.
@@ -134,8 +154,11 @@ final class Remembered
         array $data,
         #[\SensitiveParameter] string $id,
     ): bool {
-        $secret = current($this->sessionsOf($user, $secrets));
-        $device = $secret === false ? null : $this->resumed($secret, $user);
+        $own = $this->sessionsOf($user, $secrets);
+        if (!$own) {
+            return false;
+        }
+        $device = $this->resumed(reset($own), $user);
         if ($device === null) {
             return false;
         }
@@ -143,10 +166,12 @@ final class Remembered
             // End the secret first, or another tab could resume the session again and so end the new id.
             (new self($device))->issue(0);
         } catch (StoreException $e) {
-            return $e->is('NOSESSION') ? false : throw $e;
+            $e->throwUnless('NOSESSION');
+            return false;
         }
         $record = $this->session->draft($id, $user, $data);
-        if (!$device->renewal()->rotate($id, $user, $record, ['REAUTH'], $this->session->start)) {
+        $isRotated = $device->renewal()->rotate($id, $user, $record, ['REAUTH'], $this->session->start);
+        if (!$isRotated) {
             return false;
         }
         $this->switchTo($device);
@@ -172,7 +197,11 @@ final class Remembered
         try {
             $this->logInAsTab($cookie, $user, $data);
         } catch (StoreException $e) {
-            ($e->is('REVOKED') && $overrules()) || throw $e;
+            $e->throwUnless('REVOKED');
+            $isOverruled = $overrules();
+            if (!$isOverruled) {
+                throw $e;
+            }
             $login->authAt = null;
             $this->logInAsTab($cookie, $user, $data);
         } finally {
@@ -181,32 +210,50 @@ final class Remembered
     }
 
     /**
-     * Tabs derive their id from the cookie and the time, and also look for the id of the previous period.
+     * A restarted browser opens several tabs at once, all with the same cookie. Each derives the new id from the cookie
+     * and the current period, so the first tab stores the session and the others join it. A period may end between two
+     * tabs, so each first looks under the id of the previous period.
      *
      * @param array<mixed> $data
      */
     private function logInAsTab(#[\SensitiveParameter] string $cookie, string $user, array $data): void
     {
-        [$session, $site, $period] = [$this->session, $this->site, intdiv(time(), self::TAB_PERIOD_SECONDS)];
-        $idOf = static fn (int $period): string => $site->secret === ''
-            ? Ids::make($user)
-            : Ids::derive($site->secret, $user, [$site->namespace, $cookie, $period]);
-        $other = $site->current($idOf($period - 1), $user);
+        $period = intdiv(time(), self::TAB_PERIOD_SECONDS);
+        $other = $this->site->current($this->tabId($cookie, $user, $period - 1), $user);
+        if ($other === null) {
+            $this->logInOrJoin($this->tabId($cookie, $user, $period), $user, $data);
+        } else {
+            $this->session->join($other, $data, new Record());
+        }
+        $this->session->resumedId = $this->session->id;
+    }
+
+    /** @param array<mixed> $data */
+    private function logInOrJoin(#[\SensitiveParameter] string $id, string $user, array $data): void
+    {
         try {
-            if ($other === null) {
-                $session->login()->logIn($user, $data, $idOf($period));
-            }
+            $this->session->login()->logIn($user, $data, $id);
+            return;
         } catch (StoreException $e) {
-            $e->is('EXISTS', 'NOSESSION') || throw $e;
-            $other = $site->current($idOf($period), $user);
-            if ($other === null) {
-                $session->login()->logIn($user, $data, Ids::make($user));
-            }
+            $e->throwUnless('EXISTS', 'NOSESSION');
         }
-        if ($other !== null) {
-            $session->join($other, $data, new Record());
+        // Without a secret, tabs share no id, so there is nothing to find.
+        $sharedId = $this->site->secret === '' ? Ids::make($user) : $id;
+        $other = $this->site->current($sharedId, $user);
+        if ($other === null) {
+            // Another tab has used the id, and has already replaced or ended it.
+            $this->session->login()->logIn($user, $data, Ids::make($user));
+        } else {
+            $this->session->join($other, $data, new Record());
         }
-        $session->resumedId = $session->id;
+    }
+
+    private function tabId(#[\SensitiveParameter] string $cookie, string $user, int $period): string
+    {
+        if ($this->site->secret === '') {
+            return Ids::make($user);
+        }
+        return Ids::derive($this->site->secret, $user, [$this->site->namespace, $cookie, $period]);
     }
 
     /**
@@ -242,7 +289,9 @@ final class Remembered
     private function switchTo(Session $device): void
     {
         $this->session->begin($device->id, $device->user, $device->version, $device->record);
-        [$this->session->handle, $this->session->seen, $this->session->times] = [$device->handle, $device->seen, null];
+        $this->session->handle = $device->handle;
+        $this->session->seen = $device->seen;
+        $this->session->times = null;
     }
 
     /**
@@ -254,8 +303,10 @@ final class Remembered
         try {
             $reply = $this->site->connection->callWithRetry($args);
         } catch (StoreException $e) {
-            $isLacking = $e->is('NOPERM') || preg_match('/^ERR unknown command| on all nodes/', $e->getMessage());
-            $this->isUnavailable = $isLacking ? true : throw $e;
+            if (!$e->is('NOPERM') && !OlderServer::lacksRememberCommands($e)) {
+                throw $e;
+            }
+            $this->isUnavailable = true;
             return [];
         }
         return is_array($reply) ? Connection::map($reply) : [];

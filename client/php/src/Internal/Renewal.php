@@ -25,14 +25,24 @@ final class Renewal
     public function renew(array $data, #[\SensitiveParameter] string $id): void
     {
         $session = $this->session;
-        if ($session->state === State::Ended || $this->replaceId($data, $id)) {
+        if ($session->state === State::Ended) {
             return;
         }
-        $session->user === '' && throw Session::ended();
+        $isReplaced = $this->replaceId($data, $id);
+        if ($isReplaced) {
+            return;
+        }
+        if ($session->user === '') {
+            throw Session::ended();
+        }
+        // Another request has renewed the id or ended the session. In the first case, the old id still takes this
+        // request's changes, by the rule "a superseded request can finish".
         $grace = $this->graceOfOldId();
         $session->state = State::Superseded;
-        $record = $session->draft($session->id, $session->user, $data, $grace);
-        $session->update($record, $session->user) || throw Session::ended();
+        $isSaved = $session->update($session->draft($session->id, $session->user, $data, $grace), $session->user);
+        if (!$isSaved) {
+            throw Session::ended();
+        }
     }
 
     /**
@@ -43,38 +53,39 @@ final class Renewal
      */
     public function grant(array $data, #[\SensitiveParameter] string $id): void
     {
-        if ($this->session->state !== State::Ended && !$this->replaceId($data, $id)) {
+        if ($this->session->state === State::Ended) {
+            return;
+        }
+        $isReplaced = $this->replaceId($data, $id);
+        if (!$isReplaced) {
             $this->session->state = State::Ended;
         }
     }
 
     /**
-     * Returns the grace-period data to store with a write under `$id`.
+     * Returns the grace-period data to store with a write under `$id`, by the rule "a renewal hides new data".
      *
      * @param array<string> $fields
      */
     public function hide(Grace $grace, #[\SensitiveParameter] string $id, array $fields): Grace
     {
-        $session = $this->session;
-        $afterWrite = function () use ($session, $grace, $id, $fields): Grace {
-            $ignored = array_flip($session->site->housekeeping) + $session->updated;
-            [$before, $after] = [array_diff_key($session->fields(), $ignored), array_diff_key($fields, $ignored)];
-            return $grace->afterWrite($id, $before, $after, $this->hidesWrites);
-        };
-        $next = $afterWrite();
-        if (!array_diff_key($next->fields, $grace->fields)) {
+        $next = $this->graceAfterWrite($grace, $id, $fields);
+        $preservesMore = (bool) array_diff_key($next->fields, $grace->fields);
+        if (!$preservesMore) {
             return $next;
         }
-        // A value that is preserved for old ids must not be one that an update has replaced meanwhile.
-        $session->loadUpdates();
-        return $afterWrite();
+        // Suppose that this request has read the role "admin", and an update of all sessions has since removed it.
+        // Preserving the value that was read would give the role back to the old id.
+        $this->session->loadUpdates();
+        return $this->graceAfterWrite($grace, $id, $fields);
     }
 
     /** Replaces the session id without saving any other changes. */
     public function move(#[\SensitiveParameter] string $id): void
     {
         $session = $this->session;
-        [$lifetime, $session->newLifetime] = [$session->newLifetime, null];
+        $lifetime = $session->newLifetime;
+        $session->newLifetime = null;
         try {
             $this->renew($session->data(), $id);
         } finally {
@@ -91,22 +102,30 @@ final class Renewal
     public function fork(array $data, #[\SensitiveParameter] string $id): bool
     {
         $session = $this->session;
-        $unchanged = $session->user === '' && $session->id === $session->cookieId && $session->state !== State::Ended
-            && !$session->differsFrom($session->site->codec->encode($data))
-            && ($latest = new Session($session->site))->open($session->id)
-            && !$latest->record->differsFrom($session->record);
-        if ($unchanged) {
-            $session->create($id, '', $data);
+        $isCookieSession = $session->id === $session->cookieId && $session->state !== State::Ended;
+        if (!$isCookieSession || $session->user !== '' || $session->differsFrom($session->site->codec->encode($data))) {
+            return false;
         }
-        return $unchanged;
+        $latest = new Session($session->site);
+        $exists = $latest->open($session->id);
+        if (!$exists || $latest->record->differsFrom($session->record)) {
+            return false;
+        }
+        $session->create($id, '', $data);
+        return true;
     }
 
     /**
-     * Moves the session to a new id. Returns false if it has ended or already has a newer id.
+     * Moves the session to a new id, for a login or a renewal. Returns false if it has ended or already has a newer id.
      *
-     * @param list<string|int> $options
+     * If the reply is lost, Connection::callWithRetry() sends the same command once more. The server recognizes the new
+     * id and answers as before, so the login takes effect once: the rule "a lost reply logs nobody out". If the second
+     * reply is lost too, this throws, and leaves the session with its old id in the state Unknown.
+     *
+     * @param list<string|int> $options begins with GRACE for a renewal, and with USER or REAUTH for a login
      * @param RequestStart|int|null $since the request's start, or the login time in Unix milliseconds
-     * @param bool $hasTwins whether a twin may move the session to the same id, in which case this returns false too
+     * @param bool $isDerived whether a duplicate login may move the session to the same id. If it has, this returns
+     *     false too.
      */
     public function rotate(
         #[\SensitiveParameter] string $id,
@@ -114,48 +133,100 @@ final class Renewal
         Record $record,
         array $options,
         RequestStart|int|null $since = null,
-        bool $hasTwins = false,
+        bool $isDerived = false,
     ): bool {
-        [$session, $site] = [$this->session, $this->session->site];
-        $retimed = $options[0] !== 'GRACE' || $record->lifetime !== $session->record->lifetime;
-        $lifetimes = $retimed ? $site->lifetimes($record, $user) : [];
+        $session = $this->session;
+        $site = $session->site;
+        assert(in_array($options[0], ['GRACE', 'USER', 'REAUTH'], true));
+        $isLogin = $options[0] !== 'GRACE';
+        $setsLifetime = $isLogin || $record->lifetime !== $session->record->lifetime;
+        $lifetimes = $setsLifetime ? $site->lifetimes($record, $user) : [];
         array_push($options, 'TO', $id, ...$site->meta(), ...$lifetimes);
-        $attempt = static fn (array $noReuse): array => Connection::map($session->write(
-            'ROTATE',
-            $options,
-            $record,
-            static fn ($command, #[\SensitiveParameter] $old, $options, $expected, $seen) => $site->callAsLogin(
-                ["SESSION.$command", $old, ...$options, 'NS', $site->namespace],
-                $user,
-                $since,
-                $seen + $noReuse,
-            ),
-        ));
         try {
-            $reply = $attempt(Site::NO_REUSE);
+            $reply = $this->sendRotate($user, $record, $options, $since, Site::NO_REUSE);
         } catch (StoreException $e) {
-            if ($e->is('', 'UNCERTAIN') && $session->isCurrent()) {
-                $session->state = State::Unknown;
-            }
-            $e->is('NOSESSION', 'VERCONFLICT', 'REPLACED') || ($hasTwins && $e->is('EXISTS')) || throw $e;
-            // The Redis client may have sent the command twice, in which case this request has replaced the id itself.
-            if ($hasTwins || !$e->is('REPLACED') || !$site->current($id, $user)) {
+            $hasMoved = $this->hasMovedDespite($e, $id, $user, $isDerived);
+            if (!$hasMoved) {
                 return false;
             }
-            $reply = $attempt([]);
+            // Without NOREUSE, the server repeats the reply that this request has missed.
+            $reply = $this->sendRotate($user, $record, $options, $since, optional: []);
         }
-        $old = $session->id;
+        $oldId = $session->id;
         if ($user === $session->user) {
             $session->adopt($id, $user, $reply['version'], $record);
         } else {
             $session->begin($id, $user, $reply['version'], $record);
         }
         $session->handle = $reply['handle'];
-        $site->oldKeys?->delete($old);
-        if ($retimed) {
+        $site->oldKeys?->delete($oldId);
+        if ($setsLifetime) {
             $session->prolong($reply['deadline']);
         }
         return true;
+    }
+
+    /**
+     * @param list<string|int> $options
+     * @param array<string, list<int>> $optional see Connection::call()
+     * @return array<mixed> the reply as a map
+     */
+    private function sendRotate(
+        string $user,
+        Record $record,
+        #[\SensitiveParameter] array $options,
+        RequestStart|int|null $since,
+        array $optional,
+    ): array {
+        $site = $this->session->site;
+        $send = static fn ($command, #[\SensitiveParameter] $oldId, $options, $expected, $seen) => $site->callAsLogin(
+            ["SESSION.$command", $oldId, ...$options, 'NS', $site->namespace],
+            $user,
+            $since,
+            $seen + $optional,
+        );
+        return Connection::map($this->session->write('ROTATE', $options, $record, $send));
+    }
+
+    /**
+     * Interprets an error of SESSION.ROTATE. Returns true if this request has moved the session to `$id` all the same,
+     * and false if another request has ended or moved it. Throws any other error.
+     */
+    private function hasMovedDespite(
+        StoreException $error,
+        #[\SensitiveParameter] string $id,
+        string $user,
+        bool $isDerived,
+    ): bool {
+        $session = $this->session;
+        if ($error->isLostReply()) {
+            if ($session->isCurrent()) {
+                $session->state = State::Unknown;
+            }
+            throw $error;
+        }
+        if ($isDerived) {
+            // A session under a derived id may be that of the duplicate login, which the caller joins.
+            $error->throwUnless('NOSESSION', 'VERCONFLICT', 'REPLACED', 'EXISTS');
+            return false;
+        }
+        if ($error->is('REPLACED')) {
+            // The Redis client may have lost a reply and sent the command again by itself. The first attempt has then
+            // replaced the id, and the session is under `$id`, which no other request knows.
+            return $session->site->current($id, $user) !== null;
+        }
+        $error->throwUnless('NOSESSION', 'VERCONFLICT');
+        return false;
+    }
+
+    /** @param array<string> $fields */
+    private function graceAfterWrite(Grace $grace, #[\SensitiveParameter] string $id, array $fields): Grace
+    {
+        $session = $this->session;
+        $ignored = array_flip($session->site->housekeeping) + $session->updated;
+        $before = array_diff_key($session->fields(), $ignored);
+        $after = array_diff_key($fields, $ignored);
+        return $grace->afterWrite($id, $before, $after, $this->hidesWrites);
     }
 
     /**
@@ -170,7 +241,9 @@ final class Renewal
             $session->id = $id;
             return true;
         }
-        $this->hidesWrites = $this->hidesWrites || $session->user !== '';
+        if ($session->user !== '') {
+            $this->hidesWrites = true;
+        }
         $record = $session->draft($id, $session->user, $data, $this->graceOfOldId());
         return $this->rotate($id, $session->user, $record, ['GRACE', $this->graceSeconds() * 1000]);
     }
@@ -186,7 +259,11 @@ final class Renewal
     /** Returns the grace-period data, extended by the id that the request is about to replace. */
     private function graceOfOldId(): ?Grace
     {
-        [$grace, $seconds] = [$this->session->record->grace, $this->graceSeconds()];
-        return $seconds ? ($grace ?? new Grace())->with($this->session->id, $seconds) : $grace;
+        $grace = $this->session->record->grace;
+        $seconds = $this->graceSeconds();
+        if ($seconds === 0) {
+            return $grace;
+        }
+        return ($grace ?? new Grace())->with($this->session->id, $seconds);
     }
 }

@@ -4,9 +4,13 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
+use Cloakroom\Compat\OlderServer;
 use Cloakroom\StoreException;
 
-/** @internal A request's start time. The server rejects a login if all of the user's sessions were revoked after it. */
+/**
+ * @internal A request's start time. The server rejects a login if all of the user's sessions were revoked after it,
+ * which is the rule "a revocation refuses earlier logins".
+ */
 final class RequestStart
 {
     /** The maximum plausible request age when the store is first used. A greater age indicates a wall-clock jump. */
@@ -70,7 +74,8 @@ final class RequestStart
     /** Returns the age in milliseconds with which `$user` would log in now. */
     public function age(string $user): int
     {
-        return max(0, (int) ((hrtime(true) - max($this->time, self::$loginBegan, self::revokedAt($user))) / 1e6));
+        $began = max($this->time, self::$loginBegan, self::revokedAt($user));
+        return max(0, (int) ((hrtime(true) - $began) / 1e6));
     }
 
     /**
@@ -90,14 +95,18 @@ final class RequestStart
         try {
             return $connection->callWithRetry($args, $expected, fn (): int => $this->age($user), $optional);
         } catch (StoreException $e) {
-            ($e->is('ERR') && preg_match('/AUTHAGE|unknown option/', $e->getMessage())) || throw self::explained($e);
+            if (!OlderServer::lacksAuthAge($e)) {
+                throw self::explained($e);
+            }
         }
         // Omit AUTHAT if this request revoked the user's sessions, because the timestamp is too imprecise to show that
         // the login came after the revocation.
         $hasRevoked = self::revokedAt($user) > $this->time;
-        $authAt = $hasRevoked ? [] : ['AUTHAT', self::timeBefore($this->age($user), $connection)];
+        if (!$hasRevoked) {
+            array_push($args, ...OlderServer::authAt($this->age($user), $connection));
+        }
         try {
-            return $connection->callWithRetry([...$args, ...$authAt], $expected, null, $optional);
+            return $connection->callWithRetry($args, $expected, optional: $optional);
         } catch (StoreException $e) {
             throw self::explained($e);
         }
@@ -111,18 +120,5 @@ final class RequestStart
     private static function explained(StoreException $error): StoreException
     {
         return $error->is('REVOKED') ? new StoreException("{$error->getMessage()}. " . self::ADVICE) : $error;
-    }
-
-    /** Returns the time `$age` ms ago in Unix milliseconds, rounded up. Uses the server's clock if TIME is allowed. */
-    private static function timeBefore(int $age, Connection $connection): int
-    {
-        $now = microtime(true);
-        try {
-            [$seconds, $microseconds] = $connection->callWithRetry(['TIME']);
-            $now = $seconds + $microseconds / 1e6;
-        } catch (StoreException $e) {
-            $e->is('NOPERM', 'ERR') || throw $e;
-        }
-        return (int) ($now * 1000) + 1 - $age;
     }
 }

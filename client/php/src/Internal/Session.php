@@ -12,6 +12,8 @@ use Cloakroom\StoreException;
  * Methods finish their server writes before they return. The caller owns the session data and passes it in; only
  * changed fields are sent. After an exception, `$id` and `$user` still describe the session.
  *
+ * A request reads with open() and saves with commit(). update() tells what happens if the session has ended meanwhile.
+ *
  * Login, Renewal, Remembered, Counter and Migration build on this class. Requests that only read and save do not load
  * them.
  */
@@ -34,7 +36,10 @@ final class Session
     public int $seen = 0;
     /** @var array<true> The fields of earlier updates that this request has not read, as keys. It never writes them. */
     public array $updated = [];
-    /** Whether the browser may have a newer cookie, which a new anonymous session must not replace. */
+    /**
+     * Whether another request has just replaced the cookie id, or may have. The browser is then about to get a newer
+     * cookie, which a new anonymous session would overwrite. See the rule "a replaced id starts no session".
+     */
     public bool $cookieWasReplaced = false;
     /** The id under which this request has resumed a remembered session. Other tabs may get it too. */
     public ?string $resumedId = null;
@@ -83,25 +88,35 @@ final class Session
      */
     public function open(#[\SensitiveParameter] string $id, array $options = []): bool
     {
+        // Connection::call() passes the reply to this function, which leaves it parsed in `$row` and `$record`.
         $expected = function (mixed $reply) use ($id, &$row, &$record): ?bool {
             $row = \is_array($reply) && ($reply[0] ?? null) === 'ns' ? Connection::map($reply) : [];
             $record = Record::parse($row['fields'] ?? null, $this->site->codec);
-            return $record || $reply === null ? $record?->belongsTo($id) : false;
+            if ($reply === null) {
+                return null;
+            }
+            return $record === null ? false : $record->belongsTo($id);
         };
-        $isLate = false;
         try {
             $reply = $this->site->call('GET', $id, $options, $expected, Site::NO_REUSE);
         } catch (StoreException $e) {
-            $isLate = Site::justReplacedIn($e) !== null;
-            // After the time for late requests, the read is repeated so that the server counts it as reuse.
-            $reply = $isLate ? null : $this->site->call('GET', $id, $options, $expected);
+            if (Site::justReplacedIn($e) !== null) {
+                $this->reset(cookieWasReplaced: true);
+                return false;
+            }
+            // The id was replaced too long ago for a late request. Repeat the read, so that the server counts a reuse.
+            $reply = $this->site->call('GET', $id, $options, $expected);
         }
         if ($reply === null) {
-            $this->reset(cookieWasReplaced: $isLate);
+            $this->reset();
             return false;
         }
-        $record ?? throw new StoreException('The reply is incomplete');
-        $record->fields = $record->grace?->view($id, $record->fields) ?? $record->fields;
+        if ($record === null) {
+            throw new StoreException('The reply is incomplete');
+        }
+        if ($record->grace !== null) {
+            $record->fields = $record->grace->view($id, $record->fields);
+        }
         $this->begin($id, $row['user'], $row['version'], $record);
         $this->handle = $row['handle'];
         $this->times = $row;
@@ -115,11 +130,20 @@ final class Session
         if ($this->state === State::New) {
             return;
         }
-        [$id, $user, $state] = [$this->id, $this->user, $this->state];
+        $id = $this->id;
+        $user = $this->user;
+        $hadEnded = $this->state === State::Ended;
         $endedUser = $user === '' ? $this->endedUser : $user;
-        if (!$this->open($id) || $state === State::Ended || !\in_array($user, ['', $this->user], true)) {
-            [$this->id, $this->state, $this->endedUser] = [$id, State::Ended, $endedUser];
-            $this->login()->ended ??= $endedUser === null ? null : true;
+        $exists = $this->open($id);
+        $wasLoggedOut = $user !== '' && $user !== $this->user;
+        if ($exists && !$hadEnded && !$wasLoggedOut) {
+            return;
+        }
+        $this->id = $id;
+        $this->state = State::Ended;
+        $this->endedUser = $endedUser;
+        if ($endedUser !== null) {
+            $this->login()->markEnded();
         }
     }
 
@@ -143,8 +167,12 @@ final class Session
     /** Adds the updates since the version `$seen` to `$updated`. */
     public function loadUpdates(): void
     {
-        [$this->seen, $updated] = $this->site->users()->updatedSince($this->id, $this->seen) ?? [$this->seen, []];
-        $this->updated += $updated;
+        $updates = $this->site->users()->updatedSince($this->id, $this->seen);
+        if ($updates === null) {
+            return;
+        }
+        [$this->seen, $fields] = $updates;
+        $this->updated += $fields;
     }
 
     /** @param array<?string> $changes this request's own update, whose fields it may change again */
@@ -168,32 +196,46 @@ final class Session
         return Ids::make($user !== '' || $this->state === State::New ? $user : $this->id);
     }
 
+    /** Whether a login of `$user` can keep this session, because it is anonymous or already that user's. */
+    public function canContinueAs(string $user): bool
+    {
+        return $this->user === '' || $this->user === $user;
+    }
+
     /**
-     * Saves the changes. If no session is stored yet, creates an anonymous one, unless the browser keeps its cookie.
+     * Saves the changes. If no session is stored yet, creates an anonymous one, unless the request is late. If the
+     * session has ended, the changes are dropped.
      *
      * @param array<mixed> $data
      */
     public function commit(array $data): void
     {
-        if ($this->state === State::New && !$this->cookieWasReplaced) {
-            $this->create($this->id, '', $data);
-        } elseif ($this->state !== State::New && $this->state !== State::Ended) {
+        if ($this->state === State::New) {
+            if (!$this->cookieWasReplaced) {
+                $this->create($this->id, '', $data);
+            }
+        } elseif ($this->state !== State::Ended) {
             $fields = $this->site->codec->encode($data);
             if ($this->differsFrom($fields)) {
                 $this->update($this->recordOf($this->id, $this->user, $fields, $this->record->grace), $this->user);
             }
         }
         $this->fitLifetime();
-        // Another tab may have replaced a resumed id since. Its cookie must then stay.
-        if ($this->id === $this->resumedId && $this->isCurrent() && !$this->site->current($this->id, $this->user)) {
-            $this->state = State::Superseded;
+        if ($this->id === $this->resumedId && $this->isCurrent()) {
+            // Two tabs have resumed the same device, and the other has since logged in or renewed the id. Sending this
+            // request's id would break the rule "a late response keeps the newer cookie".
+            $latest = $this->site->current($this->id, $this->user);
+            if ($latest === null) {
+                $this->state = State::Superseded;
+            }
         }
     }
 
     /** Updates the session's timeouts if the configured lifetime has changed. Returns whether it now expires later. */
     public function fitLifetime(): bool
     {
-        [$times, $this->times] = [$this->times, null];
+        $times = $this->times;
+        $this->times = null;
         if ($times === null || $this->state === State::Ended) {
             return false;
         }
@@ -204,13 +246,15 @@ final class Session
         }
         try {
             // The namespace's security policy may grant a shorter idle timeout than requested.
-            $isLater = $this->site->call('TOUCH', $this->id, ['IDLE', $seconds]) >= $deadline - $seen + 1000;
-            if ($isLater && $seconds * 1000 > $end - max($times['created'], $times['auth_at'])) {
+            $grantedMs = $this->site->call('TOUCH', $this->id, ['IDLE', $seconds]);
+            $isLater = $grantedMs >= $deadline - $seen + 1000;
+            $absoluteMs = $end - max($times['created'], $times['auth_at']);
+            if ($isLater && $seconds * 1000 > $absoluteMs) {
                 $this->prolong();
             }
             return $isLater;
         } catch (StoreException $e) {
-            $this->state = $e->is('NOSESSION', 'VERCONFLICT') ? State::Ended : throw $e;
+            $this->markEndedBy($e);
             return false;
         }
     }
@@ -224,23 +268,33 @@ final class Session
     {
         $this->site->oldKeys?->delete($this->id);
         $this->login()->beforeLogout();
-        [$this->newLifetime, $this->updated] = [null, []];
-        if (!$this->update($this->draft($this->id, '', $data), '')) {
-            $this->login()->ended ??= true;
+        $this->newLifetime = null;
+        $this->updated = [];
+        $isSaved = $this->update($this->draft($this->id, '', $data), '');
+        if (!$isSaved) {
+            $this->login()->markEnded();
         }
         $this->user = '';
     }
 
-    /** Ends the session. The request goes on with a new anonymous session, unless nothing has ended. */
+    /** Ends the session, by the rule "a logout ends all ids". The request goes on with a new anonymous session. */
     public function logOut(): void
     {
+        $id = null;
         if ($this->isStored()) {
             $this->login()->beforeOwnEnd();
+            $id = $this->id;
+        } elseif ($this->cookieWasReplaced) {
+            // An id that was just replaced still ends its session, unless a login has replaced it.
+            $id = $this->cookieId;
         }
-        // An id that was just replaced still ends its session, unless a login has replaced it.
-        $id = $this->isStored() ? $this->id : ($this->cookieWasReplaced ? $this->cookieId : null);
-        $endsNothing = $id !== null && !$this->site->destroy($id, isOwn: true);
-        $this->reset(cookieWasReplaced: $endsNothing);
+        if ($id === null) {
+            $this->reset();
+            return;
+        }
+        $hadSession = $this->site->destroy($id, isOwn: true);
+        // If nothing has ended, another request may have logged in, and its cookie must stay.
+        $this->reset(cookieWasReplaced: !$hadSession);
     }
 
     public function chooseLifetime(int $seconds): void
@@ -266,8 +320,8 @@ final class Session
     {
         return match ($this->state) {
             State::LoggedIn, State::Anonymous => true,
-            // If the server's reply was lost, send the cookie only if the session id had already changed, because the
-            // browser's old id is invalid in that case.
+            // `$id` is still the id from before the lost reply. If the browser has it, the cookie stays as it is.
+            // Otherwise an earlier step of this request has ended the browser's id, and `$id` is its only chance.
             State::Unknown => $this->id !== $this->cookieId,
             State::New, State::Superseded, State::Ended => false,
         };
@@ -290,7 +344,10 @@ final class Session
     {
         $this->cookieWasReplaced = $cookieWasReplaced;
         $this->begin(Ids::make(), '', 0, new Record());
-        [$this->state, $this->renewal, $this->times, $this->endedUser] = [State::New, null, null, null];
+        $this->state = State::New;
+        $this->renewal = null;
+        $this->times = null;
+        $this->endedUser = null;
     }
 
     /** @param array<string> $fields */
@@ -309,7 +366,7 @@ final class Session
         $this->updated = [];
     }
 
-    /** Takes note of what the server has stored. */
+    /** Records what the server has stored. */
     public function adopt(#[\SensitiveParameter] string $id, string $user, int $version, Record $record): void
     {
         $this->id = $id;
@@ -318,12 +375,12 @@ final class Session
         $record->isPartial = $this->record->isPartial;
         $this->record = $record;
         $this->newLifetime = null;
-        $this->state = $record->grace?->has($id)
-            ? State::Superseded
-            : ($user === '' ? State::Anonymous : State::LoggedIn);
-        if ($this->login?->ended === false) {
-            $this->login->ended = null;
+        if ($record->grace?->has($id)) {
+            $this->state = State::Superseded;
+        } else {
+            $this->state = $user === '' ? State::Anonymous : State::LoggedIn;
         }
+        $this->login?->afterStore();
     }
 
     /** @param array<mixed> $data */
@@ -332,18 +389,29 @@ final class Session
         return $this->recordOf($id, $user, $this->site->codec->encode($data), $grace);
     }
 
-    /** @param array<mixed> $data */
+    /**
+     * Stores a new session, and switches to it.
+     *
+     * If the reply is lost, Connection::callWithRetry() sends the same command once more, which finds the id taken if
+     * the first attempt has stored it. If that reply is lost too, this throws, and the request keeps its previous id.
+     *
+     * @param array<mixed> $data
+     */
     public function create(
         #[\SensitiveParameter] string $id,
         string $user,
         array $data,
         RequestStart|int|null $since = null,
     ): void {
-        if ($this->put($id, $user, $data, 'NX', $since)) {
+        $isCreated = $this->put($id, $user, $data, 'NX', $since);
+        if ($isCreated) {
             return;
         }
-        // The session id already exists: either the command was resent, or another request chose the same id.
-        $other = $this->site->current($id, $user) ?? throw new StoreException('EXISTS another session has this id');
+        // The id is taken: either the command was sent twice, or another request has chosen the same id.
+        $other = $this->site->current($id, $user);
+        if ($other === null) {
+            throw new StoreException('EXISTS another session has this id');
+        }
         $this->join($other, $data, new Record());
         $this->prolong();
     }
@@ -356,10 +424,17 @@ final class Session
      */
     public function join(self $other, array $data, Record $read): void
     {
-        [$lifetime, $seen] = [$this->newLifetime, $read->digest === '' ? $other->version : $this->seen];
+        assert($other->isCurrent());
+        $lifetime = $this->newLifetime;
         $record = new Record($read->fields, $other->record->lifetime, $other->record->digest, $other->record->grace);
         $this->adopt($other->id, $other->user, $other->version, $record);
-        [$this->handle, $this->seen, $this->newLifetime, $this->times] = [$other->handle, $seen, $lifetime, null];
+        $this->handle = $other->handle;
+        $this->newLifetime = $lifetime;
+        $this->times = null;
+        if ($read->digest === '') {
+            // The request has read no stored session, so it can have missed no update.
+            $this->seen = $other->version;
+        }
         $this->commit($data);
     }
 
@@ -380,39 +455,41 @@ final class Session
             'SESSION.PUT', $this->site->namespace, $id, $user, $condition, ...$this->site->lifetimes($record, $user),
             ...$this->site->meta(), ...$record->changesFrom(new Record(), $this->site->codec),
         ], $user, $since);
-        if ($reply) {
-            ['version' => $version, 'deadline' => $deadline] = Connection::map($reply);
-            $this->begin($id, $user, $version, $record);
-            $this->prolong($deadline);
+        if (!$reply) {
+            return false;
         }
-        return (bool) $reply;
+        ['version' => $version, 'deadline' => $deadline] = Connection::map($reply);
+        $this->begin($id, $user, $version, $record);
+        $this->prolong($deadline);
+        return true;
     }
 
-    /** Saves the changes, and returns false if the session has ended. */
+    /**
+     * Sends the changed fields, by the rule "saves merge". Returns false if the session has ended.
+     *
+     * Another request may have logged out since this one read the session. SESSION.SET never creates a session, so the
+     * server then stores nothing, and markEndedBy() takes its error. That is the rule "what has ended stays ended".
+     *
+     * @param string $user the session's user, or an empty string to remove that user
+     */
     public function update(Record $record, string $user): bool
     {
-        $logout = $user !== $this->user;
-        $retimed = !$logout && $record->lifetime !== $this->record->lifetime;
-        $lifetimes = $logout || $retimed || $this->state === State::Superseded
-            ? $this->site->lifetimes($record, $user)
-            : [];
+        if ($user !== $this->user) {
+            return $this->updateAsLogout($record, $user);
+        }
+        $hasNewLifetime = $record->lifetime !== $this->record->lifetime;
+        $setsLifetime = $hasNewLifetime || $this->state === State::Superseded;
+        $options = $setsLifetime ? $this->site->lifetimes($record, $user) : [];
         try {
-            $version = $this->write('SET', [...($logout ? ['LOGOUT'] : []), ...$lifetimes], $record);
-            $this->concurrentWrites += max(0, $version - $this->version - 1);
-            $this->adopt($this->id, $user, max($version, $this->version), $record);
-            if ($logout) {
-                [$this->handle, $this->seen] = [null, $version];
+            $this->adoptWrite($this->write('SET', $options, $record), $user, $record);
+            if ($setsLifetime) {
+                $this->times = null;
             }
-            $this->times = $lifetimes ? null : $this->times;
-            if ($retimed) {
+            if ($hasNewLifetime) {
                 $this->prolong();
             }
         } catch (StoreException $e) {
-            $this->state = $e->is('NOSESSION', 'VERCONFLICT') ? State::Ended : throw $e;
-            if ($logout && $e->is('NOSESSION')) {
-                // Another request may have renewed the id, and only SESSION.DESTROY still accepts the old id.
-                $this->site->destroy($this->id, isOwn: true);
-            }
+            $this->markEndedBy($e);
         }
         return $this->state !== State::Ended;
     }
@@ -427,16 +504,22 @@ final class Session
     public function write(string $command, array $options, ?Record $record = null, ?\Closure $send = null): mixed
     {
         $send ??= $this->site->call(...);
-        array_push($options, ...$record?->changesFrom($this->record, $this->site->codec, $this->updated) ?? []);
+        if ($record !== null) {
+            array_push($options, ...$record->changesFrom($this->record, $this->site->codec, $this->updated));
+        }
         // With SEEN, a write under an id that was replaced meanwhile also counts as no reuse.
         $seen = ['SEEN' => [$this->seen]];
         $expected = fn (mixed $reply): bool => $reply === $this->version + 1;
         try {
             return $send($command, $this->id, $options, $expected, $seen);
         } catch (StoreException $e) {
-            ($e->is('VERCONFLICT') && $this->user === '') || throw $e;
-            return $send($command, $this->id, ['IFVER', $this->version, ...$options], $expected, $seen);
+            if (!$e->is('VERCONFLICT') || $this->user !== '') {
+                throw $e;
+            }
         }
+        // The session has had a logout. This request has no user, so it may have read the session after that logout.
+        // With IFVER, the server accepts the write if that is so.
+        return $send($command, $this->id, ['IFVER', $this->version, ...$options], $expected, $seen);
     }
 
     /** Extends the session to last as long as its cookie. Skips the server call if `$deadline` is late enough. */
@@ -464,7 +547,48 @@ final class Session
         if ($grace !== null) {
             $grace = $this->renewal()->hide($grace, $id, $fields);
         }
-        $lifetime = \in_array($this->user, ['', $user], true) ? $this->chosenLifetime() : $this->newLifetime;
-        return new Record($fields, $lifetime, $grace?->has($id) ? $this->record->digest : Ids::digest($id), $grace);
+        $lifetime = $this->canContinueAs($user) ? $this->chosenLifetime() : $this->newLifetime;
+        // A superseded id must not replace the digest of the current one.
+        $digest = $grace?->has($id) ? $this->record->digest : Ids::digest($id);
+        return new Record($fields, $lifetime, $digest, $grace);
+    }
+
+    /** Saves the changes and removes the user, in one command. Returns false if the session has ended. */
+    private function updateAsLogout(Record $record, string $user): bool
+    {
+        assert($user === '');
+        $options = ['LOGOUT', ...$this->site->lifetimes($record, $user)];
+        try {
+            $version = $this->write('SET', $options, $record);
+            $this->adoptWrite($version, $user, $record);
+            $this->handle = null;
+            $this->seen = $version;
+            $this->times = null;
+        } catch (StoreException $e) {
+            $this->markEndedBy($e);
+            if ($e->is('NOSESSION')) {
+                // Another request may have renewed the id, and only SESSION.DESTROY still accepts the old id.
+                $this->site->destroy($this->id, isOwn: true);
+            }
+        }
+        return $this->state !== State::Ended;
+    }
+
+    /** Records a write that has given the session `$version`. Each skipped version is another request's write. */
+    private function adoptWrite(int $version, string $user, Record $record): void
+    {
+        $this->concurrentWrites += max(0, $version - $this->version - 1);
+        $this->adopt($this->id, $user, max($version, $this->version), $record);
+    }
+
+    /**
+     * Takes the error with which the server refuses a write after a logout, and throws any other. It is NOSESSION if
+     * the session is gone, and VERCONFLICT if only its user was removed. From now on, commit() sends nothing, and the
+     * response leaves the cookie alone.
+     */
+    private function markEndedBy(StoreException $error): void
+    {
+        $error->throwUnless('NOSESSION', 'VERCONFLICT');
+        $this->state = State::Ended;
     }
 }

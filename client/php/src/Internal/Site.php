@@ -15,7 +15,7 @@ final class Site
     public const NO_REUSE = ['NOREUSE' => []];
     private const MAX_READS = 256;
 
-    /** The application's secret, from which twins derive their id. Without one, there are no twins. */
+    /** The application's secret, from which duplicate logins derive their id. Without one, each gets its own. */
     public string $secret = '';
     /** @var list<string> Its previous secrets, which other workers may still use. */
     public array $previousSecrets = [];
@@ -70,7 +70,7 @@ final class Site
         array $optional = [],
     ): mixed {
         $args = ["SESSION.$command", $id, ...$options, 'NS', $this->namespace];
-        return $this->connection->call($args, $expected, null, $optional);
+        return $this->connection->call($args, $expected, optional: $optional);
     }
 
     /**
@@ -103,7 +103,8 @@ final class Site
     /** Like justReplaced(), for the error of a command with NOREUSE. Throws any error other than REPLACED. */
     public static function justReplacedIn(StoreException $error): ?int
     {
-        $ago = $error->is('REPLACED') ? (int) substr($error->getMessage(), \strlen('REPLACED ')) : throw $error;
+        $error->throwUnless('REPLACED');
+        $ago = (int) substr($error->getMessage(), \strlen('REPLACED '));
         return $ago < self::LATE_REQUEST_MS ? $ago : null;
     }
 
@@ -111,7 +112,8 @@ final class Site
     public function current(#[\SensitiveParameter] string $id, string $user): ?Session
     {
         $session = new Session($this);
-        return $session->open($id, ['NOTOUCH']) && $session->isCurrent() && $session->user === $user ? $session : null;
+        $exists = $session->open($id, ['NOTOUCH']);
+        return $exists && $session->isCurrent() && $session->user === $user ? $session : null;
     }
 
     public function users(): Users
@@ -127,7 +129,8 @@ final class Site
     public function read(#[\SensitiveParameter] string $id): ?array
     {
         $session = new Session($this, $id);
-        if (!$session->open($id, ['NOTOUCH'])) {
+        $exists = $session->open($id, ['NOTOUCH']);
+        if (!$exists) {
             return $this->oldKeys?->read($id) ?: null;
         }
         $data = $session->data();
@@ -148,13 +151,17 @@ final class Site
     public function write(#[\SensitiveParameter] string $id, array $data): void
     {
         $session = new Session($this, $id);
-        if (!$session->open($id)) {
+        $exists = $session->open($id);
+        if (!$exists) {
             Migration::run($session, $id);
         }
-        $session->isStored() || throw new StoreException('NOSESSION no session has this id');
+        if (!$session->isStored()) {
+            throw new StoreException('NOSESSION no session has this id');
+        }
         $user = $this->userOf($data);
-        [$read, $seen] = $user === '' ? null : $this->reads[Ids::digest($id)] ?? null;
-        if ($read) {
+        [$read, $seen] = $this->reads[Ids::digest($id)] ?? [[], 0];
+        $merges = $user !== '' && $read;
+        if ($merges) {
             $own = $this->codec->encode($data);
             $data = Changes::apply($data, Changes::missed($read, $own, $session->fields()), $this->codec);
             $session->seen = $seen;
@@ -164,8 +171,10 @@ final class Site
             '' => $session->removeUser($data),
             default => throw new StoreException('NOCOOKIE a login needs a new id'),
         };
-        $session->state === State::Ended && throw new StoreException('NOSESSION the session has ended');
-        if ($read) {
+        if ($session->state === State::Ended) {
+            throw new StoreException('NOSESSION the session has ended');
+        }
+        if ($merges) {
             $this->reads[Ids::digest($id)] = [$own, $seen];
         }
     }
@@ -216,7 +225,10 @@ final class Site
             $named = $this->userOf($data);
         } catch (\UnexpectedValueException $e) {
             // Reading a logged-in user's id may need a class that this page has not loaded.
-            return $user === '' ? throw $e : $data;
+            if ($user === '') {
+                throw $e;
+            }
+            return $data;
         }
         if ($named === '' || $named === $user) {
             return $data;
@@ -277,8 +289,10 @@ final class Site
     private function times(string $id): array
     {
         // Without NOTOUCH, this would count as a new session's first read.
-        $reply = $this->call('GET', $id, ['NODATA', 'NOTOUCH'])
-            ?: throw new StoreException('NOSESSION the session has ended');
+        $reply = $this->call('GET', $id, ['NODATA', 'NOTOUCH']);
+        if (!$reply) {
+            throw new StoreException('NOSESSION the session has ended');
+        }
         ['created' => $created, 'auth_at' => $login, 'seen' => $seen, 'deadline' => $end] = Connection::map($reply);
         return [(int) ceil(($seen - max($login, $created)) / 1000), (int) ceil(($end - $seen) / 1000)];
     }

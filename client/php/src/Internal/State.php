@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
-/** @internal The states of a request's session. See tests/stores/contract. */
+/** @internal The states of a request's session. See docs/store-rules.md. */
 enum State
 {
     /** The session is not stored yet. */
@@ -15,6 +15,6 @@ enum State
     case Superseded;
     /** The session ended during the request, so writes are dropped. */
     case Ended;
-    /** The reply to a login or renewal was lost, so the id may have been replaced. */
+    /** The replies to a login or renewal were lost, so the server may have moved the session to the unconfirmed id. */
     case Unknown;
 }

@@ -27,11 +27,16 @@ final class Update
             if (!is_int($at) || !(is_string($key) || is_int($key))) {
                 throw new \InvalidArgumentException('updateAllDevices() takes the keys to remove as a list of strings');
             }
-            $changes[$key] = isset($changes[$key]) ? throw self::refusal($key, 'it is both set and removed') : null;
+            if (isset($changes[$key])) {
+                throw self::refusal($key, 'it is both set and removed');
+            }
+            $changes[$key] = null;
         }
         foreach (array_keys($changes) as $key) {
             $reason = str_starts_with("$key", self::HIDDEN) ? 'it belongs to the store' : $keys->whyRefused($key);
-            $reason === null || throw self::refusal($key, $reason);
+            if ($reason !== null) {
+                throw self::refusal($key, $reason);
+            }
         }
         $this->changes = $changes;
     }
@@ -46,24 +51,7 @@ final class Update
             return [0, []];
         }
         try {
-            [$sessions, $login, $changes, $round] = [$users->fields($user), $this->keys->login($user), [], 0];
-            // Repeat if sessions appeared or ended meanwhile: a request may have copied stale data to a new id.
-            do {
-                foreach ($sessions as $handle => $fields) {
-                    Fields::isOpaque($fields) && throw self::storedWhole("the device $handle has no readable keys");
-                    $changes += $this->changesFor($this->dataOf($fields, $login), $userOf);
-                }
-                $changes = $changes ?: ($login ? $this->changesFor($login, $userOf) : $this->changes);
-                $count = $users->update($user, ['ALL', ...Changes::options($changes, $this->codec)]);
-                [$before, $sessions] = [$sessions, $users->fields($user)];
-                $isSettled = !array_diff_key($before, $sessions) && !array_diff_key($sessions, $before);
-            } while (!$isSettled && ++$round < self::MAX_ROUNDS);
-            foreach ($sessions as $handle => $fields) {
-                if ($shown = (new Grace($fields))->changesToShow($changes)) {
-                    $users->update($user, ['HANDLE', $handle, ...Changes::options($shown, $this->codec)]);
-                }
-            }
-            return [$count, $changes];
+            return $this->updateSessions($users, $user, $userOf);
         } catch (StoreException $e) {
             $need = match (true) {
                 $e->is('NOPERM') => 'an account with +session.list +session.read +session.update',
@@ -83,16 +71,21 @@ final class Update
      */
     public function changesFor(array $data, \Closure $userOf): array
     {
-        [$changes, $user, $after] = [[], $userOf($data), $data];
+        $user = $userOf($data);
+        $changes = [];
+        $after = $data;
         foreach ($this->changes as $key => $value) {
-            $changes += $change = [$this->keys->field($key, $data) => $value];
+            $change = [$this->keys->field($key, $data) => $value];
+            $changes += $change;
             $after = Changes::apply($after, $change, $this->codec);
             try {
                 $keepsUser = $userOf($after) === $user;
             } catch (\Throwable) {
                 $keepsUser = false;
             }
-            $keepsUser || throw self::refusal($key, Keys::HOLDS_USER);
+            if (!$keepsUser) {
+                throw self::refusal($key, Keys::HOLDS_USER);
+            }
         }
         return $changes;
     }
@@ -103,7 +96,58 @@ final class Update
     }
 
     /**
-     * Decodes a session's fields. If the user's key is known, all other keys only get a placeholder, because decoding
+     * Upholds the rule "an update of all sessions stays". A request may read a session before the update, and copy it
+     * to a new id afterwards. So the update is repeated if sessions have appeared or ended while it ran.
+     *
+     * @return array{int, array<?string>} as for run()
+     */
+    private function updateSessions(Users $users, string $user, \Closure $userOf): array
+    {
+        $sessions = $users->fields($user);
+        $login = $this->keys->login($user);
+        $changes = [];
+        for ($round = 0; $round < self::MAX_ROUNDS; $round++) {
+            $changes += $this->changesForAll($sessions, $login, $userOf);
+            if (!$changes) {
+                // The user has no session that shows which fields store the keys.
+                $changes = $login ? $this->changesFor($login, $userOf) : $this->changes;
+            }
+            $count = $users->update($user, ['ALL', ...Changes::options($changes, $this->codec)]);
+            $before = $sessions;
+            $sessions = $users->fields($user);
+            if (!array_diff_key($before, $sessions) && !array_diff_key($sessions, $before)) {
+                break;
+            }
+        }
+        // Superseded ids read preserved values, which must change too.
+        foreach ($sessions as $handle => $fields) {
+            $shown = (new Grace($fields))->changesToShow($changes);
+            if ($shown) {
+                $users->update($user, ['HANDLE', $handle, ...Changes::options($shown, $this->codec)]);
+            }
+        }
+        return [$count, $changes];
+    }
+
+    /**
+     * @param array<array<string>> $sessions the fields of each session, by handle
+     * @param array<mixed> $login see Keys::login()
+     * @return array<?string> the changes by field
+     */
+    private function changesForAll(array $sessions, array $login, \Closure $userOf): array
+    {
+        $changes = [];
+        foreach ($sessions as $handle => $fields) {
+            if (Fields::isOpaque($fields)) {
+                throw self::storedWhole("the device $handle has no readable keys");
+            }
+            $changes += $this->changesFor($this->dataOf($fields, $login), $userOf);
+        }
+        return $changes;
+    }
+
+    /**
+     * Decodes a session's fields. If the user's key is known, all other keys only get an empty array, because decoding
      * can run the application's code.
      *
      * @param array<string> $fields

@@ -39,9 +39,11 @@ final class Users
     }
 
     /** @return list<Device> */
-    public function devices(string $user, ?string $currentId): array
+    public function devices(string $user, ?string $currentId = null): array
     {
-        [$devices, $cursor, $current] = [[], '0', $currentId === null ? [] : ['CURRENT', $currentId]];
+        $current = $currentId === null ? [] : ['CURRENT', $currentId];
+        $devices = [];
+        $cursor = '0';
         do {
             [$cursor, $page] = $this->call('LIST', $user, ['CURSOR', $cursor, 'COUNT', self::PAGE, ...$current])
                 ?? ['0', []];
@@ -57,8 +59,9 @@ final class Users
     public function fields(string $user): array
     {
         $sessions = [];
-        foreach ($this->devices($user, null) as $device) {
-            if ($reply = $this->call('READ', $user, [$device->handle])) {
+        foreach ($this->devices($user) as $device) {
+            $reply = $this->call('READ', $user, [$device->handle]);
+            if ($reply) {
                 $sessions[$device->handle] = Connection::map(Connection::map($reply)['fields']);
             }
         }
@@ -89,7 +92,8 @@ final class Users
         try {
             $reply = $this->connection->call($args, optional: ['NOREUSE' => [], 'SEEN' => [$seen]]);
         } catch (StoreException $e) {
-            return $e->is('REPLACED', 'NOPERM') ? null : throw $e;
+            $e->throwUnless('REPLACED', 'NOPERM');
+            return null;
         }
         $row = Connection::map($reply ?? []);
         $names = preg_grep('/^_cloakroom_/', $row['updated'] ?? [], PREG_GREP_INVERT);
@@ -115,7 +119,10 @@ final class Users
             return $this->revoke($user, $handle === null ? ['ALL', 'EXCEPT', $id] : ['ALL', 'EXCEPTHANDLE', $handle]);
         } catch (StoreException $e) {
             // Servers before 0.4.0 lack EXCEPTHANDLE.
-            return $e->unknownOption() === 'EXCEPTHANDLE' ? $this->revokeOthers($user, null, $id) : throw $e;
+            if ($e->unknownOption() !== 'EXCEPTHANDLE') {
+                throw $e;
+            }
+            return $this->revokeOthers($user, handle: null, id: $id);
         }
     }
 
@@ -135,6 +142,9 @@ final class Users
     /** @param list<string|int> $args */
     private function call(string $command, string $user, array $args = []): mixed
     {
-        return $user === '' ? null : $this->connection->call(["SESSION.$command", $this->namespace, $user, ...$args]);
+        if ($user === '') {
+            return null;
+        }
+        return $this->connection->call(["SESSION.$command", $this->namespace, $user, ...$args]);
     }
 }

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Native;
 
+use Cloakroom\Compat\Symfony020;
 use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Counter;
 use Cloakroom\Internal\Migration;
@@ -100,7 +101,7 @@ final class RequestState
         $this->stored = $this->session->data();
         $this->splitBags = $this->splitBags || Bags::areSplit($this->stored);
         if ($this->splitBags && isset($this->stored[Bags::ATTRIBUTES])) {
-            $this->stored = Bags::upgrade($this->session, $this->stored);
+            $this->stored = Symfony020::upgrade($this->session, $this->stored);
         }
         // Symfony's migrate() applies a lifetime by starting the session again.
         $lifetime = $this->cookie->settings['lifetime'];

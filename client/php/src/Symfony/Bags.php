@@ -6,9 +6,7 @@ namespace Cloakroom\Symfony;
 
 use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Codec;
-use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
-use Cloakroom\StoreException;
 
 /**
  * @internal Maps Symfony's bags in `$_SESSION` to one field for each attribute and each type of flash message.
@@ -74,26 +72,6 @@ final class Bags
             $fields[$bag][$name] ??= $fields[$key];
             unset($fields[$key]);
         }
-        return $fields;
-    }
-
-    /**
-     * Upgrades a session of version 0.2.0: splits Symfony's bags into fields, and records the user on the server.
-     *
-     * @param array<mixed> $old
-     * @return array<mixed> the session's fields after splitting
-     */
-    public static function upgrade(Session $session, array $old): array
-    {
-        $fields = self::split(self::join($old));
-        try {
-            if ($session->user === '' && ($user = $session->site->userOf($fields)) !== '') {
-                $session->login()->claim($user, $fields, 1000 * ($fields[self::METADATA]['c'] ?? time()));
-            }
-        } catch (StoreException $e) {
-            $e->is('NOSESSION', 'REVOKED', 'SESSLIMIT', 'BLOCKED', 'VERCONFLICT') || throw $e;
-        }
-        $session->commit($fields = $session->site->onlyOf($session->user, $fields));
         return $fields;
     }
 
