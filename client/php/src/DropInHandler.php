@@ -58,7 +58,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         ?\Closure $meta = null,
     ) {
         $this->processStart = RequestStart::ofProcess();
-        \class_exists(Connection::class, false) || self::loadClasses();
+        if (!\class_exists(Connection::class, autoload: false)) {
+            self::loadClasses();
+        }
         $connection = Connection::to($redis);
         $oldKeys = $takeOver === null ? null : new OldKeys(
             $takeOver,
@@ -104,23 +106,21 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
 
     public function read(#[\SensitiveParameter] string $id): string|false
     {
-        [$failure, $this->failure] = [$this->failure[$id] ?? null, []];
-        $request = $failure ? throw $failure : $this->request();
+        $failure = $this->failure[$id] ?? null;
+        $this->failure = [];
+        if ($failure !== null) {
+            throw $failure;
+        }
+        $request = $this->request();
         try {
-            if ((int) Settings::get('locking_enabled') && !$this->acquireLock($id)) {
-                return false;
+            if ((int) Settings::get('locking_enabled')) {
+                $mayRead = $this->acquireLock($id);
+                if (!$mayRead) {
+                    return false;
+                }
             }
             $text = $request->read($id);
-            if ($text !== '' && (int) Settings::get('early_refresh')) {
-                $request->touch($id);
-            } elseif ($request->mayExpireEarly($id) && self::staysOpen()) {
-                // Extend the session now: unlike with phpredis, a write cannot revive it if it expires mid-request.
-                $request->extend($id);
-            } elseif ($text === '' && $request->hasDestroyedLogin() && self::isRegenerating()) {
-                $request->copyLogin($id);
-            } elseif ($text === '') {
-                Settings::logIgnored($this->path);
-            }
+            $this->afterRead($request, $id, $text);
             return $text;
         } catch (\Throwable $e) {
             $this->fail($id, $e);
@@ -130,10 +130,15 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     public function write(#[\SensitiveParameter] string $id, string $data): bool
     {
         try {
-            if ($this->lock?->id === $id && !$this->lock->allowsWrite()) {
-                return false;
+            if ($this->lock?->id === $id) {
+                $mayWrite = $this->lock->allowsWrite();
+                if (!$mayWrite) {
+                    return false;
+                }
             }
-            $this->request()->write($id, $data, $this->isCalledByPhp($id, $data) ? $_SESSION : null);
+            $request = $this->request();
+            $isCalledByPhp = $this->inspectWrite($id, $data);
+            $request->write($id, $data, $isCalledByPhp ? $_SESSION : null);
             return true;
         } catch (\Throwable $e) {
             $this->fail($id, $e);
@@ -144,7 +149,8 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     {
         $request = $this->request();
         try {
-            if ($this->isCalledByPhp($id, $data) && $request->needsWrite($id)) {
+            $isCalledByPhp = $this->inspectWrite($id, $data);
+            if ($isCalledByPhp && $request->needsWrite($id)) {
                 $request->write($id, $data, $_SESSION);
             } else {
                 $request->touch($id);
@@ -212,7 +218,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /** Logs out the user's other devices, and returns the number of ended sessions. */
     public function endOtherDevices(): int
     {
-        return $this->request()->revokeOthers($this->named(null), session_id());
+        return $this->request()->revokeOthers($this->named(), session_id());
     }
 
     /** Logs the user out everywhere, and returns the number of ended sessions. */
@@ -245,10 +251,35 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return $this->records->users()->ended($user);
     }
 
-    private function named(string|int|null $user): string
+    /** Extends the session that was just read, or prepares a new one, where that is needed. */
+    private function afterRead(RequestState $request, #[\SensitiveParameter] string $id, string $text): void
+    {
+        if ($text !== '' && (int) Settings::get('early_refresh')) {
+            $request->touch($id);
+            return;
+        }
+        if ($request->mayExpireEarly($id) && self::staysOpen()) {
+            // Extend the session now: unlike with phpredis, a write cannot revive it if it expires mid-request.
+            $request->extend($id);
+            return;
+        }
+        if ($text !== '') {
+            return;
+        }
+        if ($request->hasDestroyedLogin() && self::isRegenerating(extraFrames: 1)) {
+            $request->copyLogin($id);
+        } else {
+            Settings::logIgnored($this->path);
+        }
+    }
+
+    /** Returns the user of a device call, who by default is the user of `$_SESSION`. */
+    private function named(string|int|null $user = null): string
     {
         $this->request();
-        $this->records->user ?? throw new \LogicException('The calls for devices need the option "user"');
+        if ($this->records->user === null) {
+            throw new \LogicException('The calls for devices need the option "user"');
+        }
         return (string) ($user ?? $this->records->userOf([], $_SESSION ?? []));
     }
 
@@ -258,11 +289,13 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         if ($this === self::$ofSavePath && $this->path?->text !== session_save_path()) {
             $path = new SavePath(session_save_path());
             $this->records = (new self($path->connect(...), $path->namespace, $path->user, $path->takeOver))->records;
-            [$this->path, $this->request] = [$path, null];
+            $this->path = $path;
+            $this->request = null;
         }
         $start = RequestStart::current($this->processStart);
         if ($this->request === null || $start !== $this->start) {
-            $this->request = new RequestState($this->records, $this->start = $start);
+            $this->start = $start;
+            $this->request = new RequestState($this->records, $start);
         }
         return $this->request;
     }
@@ -271,16 +304,23 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     private function acquireLock(#[\SensitiveParameter] string $id): bool
     {
         $caller = Caller::find();
-        if (!($caller->starts() || $caller->regenerates()) || ($caller === Caller::Reset && $this->lock)) {
+        $opensSession = $caller->starts() || $caller->regenerates();
+        $keepsLock = $caller === Caller::Reset && $this->lock !== null;
+        if (!$opensSession || $keepsLock) {
             return true;
         }
         if (!$this->unlocksAtShutdown) {
             // PHP does not call close() after an exception in the encoding or decoding of a session.
-            register_shutdown_function(fn () => session_status() === PHP_SESSION_ACTIVE || $this->releaseLock());
+            register_shutdown_function(function (): void {
+                if (session_status() !== PHP_SESSION_ACTIVE) {
+                    $this->releaseLock();
+                }
+            });
             $this->unlocksAtShutdown = true;
         }
         $this->releaseLock();
-        return ($this->lock = new Lock($this->records, $id))->acquire();
+        $this->lock = new Lock($this->records, $id);
+        return $this->lock->acquire();
     }
 
     private function releaseLock(): void
@@ -299,12 +339,13 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     }
 
     /**
-     * Whether PHP itself called write() or updateTimestamp(), in which case `$data` is the serialized `$_SESSION`.
+     * Returns whether PHP itself called write() or updateTimestamp(), in which case `$data` is the serialized
+     * `$_SESSION`. These methods must call this one directly, because it counts stack frames.
      *
      * Also schedules a final save for changes made by destructors. At the end of a script, PHP closes a userland
      * handler before destructors run, whereas it closes phpredis afterwards.
      */
-    private function isCalledByPhp(string $id, string $data): bool
+    private function inspectWrite(string $id, string $data): bool
     {
         [, $call, $caller] = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 3) + [2 => null];
         if (isset($call['file']) || isset($caller['class']) || !is_array($_SESSION ?? null)) {
@@ -322,11 +363,21 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     {
         $this->awaitsLastWrite = false;
         try {
-            $isOpen = session_id() === $id && \is_array($_SESSION ?? null);
+            if (session_id() !== $id || !\is_array($_SESSION ?? null)) {
+                return;
+            }
+            $text = (string) @session_encode();
+            if ($text === $written) {
+                return;
+            }
             // Save only if encoding twice gives the same text. Otherwise a __sleep() method modifies its object, and
             // running it again may have corrupted the data.
-            $text = $isOpen ? (string) @session_encode() : $written;
-            if ($text !== $written && $text === (string) @session_encode() && $this->lock?->allowsWrite() !== false) {
+            $textAgain = (string) @session_encode();
+            if ($textAgain !== $text) {
+                return;
+            }
+            $mayWrite = $this->lock?->allowsWrite() ?? true;
+            if ($mayWrite) {
                 $this->request->write($id, $text, $_SESSION);
             }
         } finally {
@@ -353,7 +404,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
      */
     private static function staysOpen(): bool
     {
-        foreach (debug_backtrace(0, 16) as $frame) {
+        foreach (debug_backtrace(0, 17) as $frame) {
             if ($frame['function'] === 'session_start' && !isset($frame['class'])) {
                 return empty($frame['args'][0]['read_and_close']);
             }
@@ -361,10 +412,14 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return false;
     }
 
-    /** Whether session_regenerate_id() is running, which opens the handler a second time. */
-    private static function isRegenerating(): bool
+    /**
+     * Whether session_regenerate_id() is running, which opens the handler a second time.
+     *
+     * @param int $extraFrames how many calls lie between the handler's public method and this one
+     */
+    private static function isRegenerating(int $extraFrames = 0): bool
     {
         $isIt = static fn (array $frame) => $frame['function'] === 'session_regenerate_id' && !isset($frame['class']);
-        return (bool) array_filter(debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 8), $isIt);
+        return (bool) array_filter(debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 8 + $extraFrames), $isIt);
     }
 }

@@ -39,6 +39,18 @@ final class OlderServer
         return (bool) preg_match('/^ERR unknown command| on all nodes/', $error->getMessage());
     }
 
+    /**
+     * Servers before 0.6.0 send no version in the reply to SESSION.LOAD, which leaves an odd number of elements.
+     *
+     * @param list<string> $reply
+     * @return list<?string> the reply with null as its version
+     */
+    public static function withMissingVersion(array $reply): array
+    {
+        array_splice($reply, 5, 0, [null]);
+        return $reply;
+    }
+
     /** Servers before 0.5.0 lack AUTHAGE. They get authAt() instead. */
     public static function lacksAuthAge(StoreException $error): bool
     {

@@ -38,7 +38,8 @@ final class Fields
      */
     public static function ofReply(array $reply, int $at): array
     {
-        for ($fields = [], $count = \count($reply); $at < $count; $at += 2) {
+        $fields = [];
+        for ($count = \count($reply); $at < $count; $at += 2) {
             $value = $reply[$at + 1];
             if (($value[1] ?? '') === ':' || $value === 'N;' || $reply[$at] === self::WHOLE) {
                 $fields[$reply[$at]] = $value;
@@ -58,13 +59,18 @@ final class Fields
     public static function isOpaque(array $fields): bool
     {
         $whole = $fields[self::WHOLE] ?? '';
-        return str_starts_with($whole, $digest = self::digest([])) && $whole !== $digest;
+        $digestOfNoKeys = self::digest([]);
+        return str_starts_with($whole, $digestOfNoKeys) && $whole !== $digestOfNoKeys;
     }
 
     /** Converts a serialized integer to plain digits, as the managed handler stores it. */
     public static function stored(string $value): string
     {
-        return $value[0] === 'i' && $value === serialize($number = (int) substr($value, 2)) ? "$number" : $value;
+        if ($value[0] !== 'i') {
+            return $value;
+        }
+        $number = (int) substr($value, 2);
+        return $value === serialize($number) ? "$number" : $value;
     }
 
     /**
@@ -81,7 +87,10 @@ final class Fields
         } else {
             $fields = array_map(serialize(...), Format::unserialize($text, $format, self::classesIn($text)) ?? []);
         }
-        $fields = ($own = self::reservedIn($fields)) ? array_diff_key($fields, $own) : $fields;
+        $reserved = self::reservedIn($fields);
+        if ($reserved) {
+            $fields = array_diff_key($fields, $reserved);
+        }
         return self::text($fields) === $text ? $fields : $fields + [self::WHOLE => self::digest($fields) . $text];
     }
 
@@ -89,13 +98,17 @@ final class Fields
     public static function text(array $fields): string
     {
         $values = self::ofKeys($fields);
-        if (isset($fields[self::WHOLE]) && str_starts_with($fields[self::WHOLE], $digest = self::digest($values))) {
-            return substr($fields[self::WHOLE], strlen($digest));
+        if (isset($fields[self::WHOLE])) {
+            $digest = self::digest($values);
+            if (str_starts_with($fields[self::WHOLE], $digest)) {
+                return substr($fields[self::WHOLE], strlen($digest));
+            }
         }
         $format = ini_get('session.serialize_handler');
         $isText = Format::isText($format);
         if ($isText && !isset($fields[self::SPLIT_BAGS])) {
-            if (!preg_match(self::REFERENCE, $text = Format::join($values, $format))) {
+            $text = Format::join($values, $format);
+            if (!preg_match(self::REFERENCE, $text)) {
                 return $text;
             }
         }

@@ -32,16 +32,11 @@ final class Lock
     /** Waits for the lock. Returns whether the session may be read. */
     public function acquire(): bool
     {
-        $isVersion5 = (int) phpversion('redis') === 5;
-        $retries = (int) Settings::get('lock_retries') ?: ($isVersion5 ? 10 : 100);
-        $microseconds = (int) Settings::get('lock_wait_time') ?: ($isVersion5 ? 2000 : 20000);
         try {
-            for ($this->tryToTake(); !$this->isOwned && $retries-- !== 0; $this->tryToTake()) {
-                usleep(max(0, $microseconds));
-            }
+            $this->waitForLock();
         } catch (StoreException $e) {
             // Continue without the lock, because a logout must work even when the server's memory is full.
-            $e->is('NOPERM', 'OOM') || throw $e;
+            $e->throwUnless('NOPERM', 'OOM');
             $rights = ". The account needs +set +delifeq ~cloakroom:lock:{$this->records->namespace}:*";
             $reason = rtrim($e->getMessage(), '.') . ($e->is('NOPERM') ? $rights : '');
             error_log("Cloakroom: redis.session.locking_enabled is ignored: $reason");
@@ -52,19 +47,24 @@ final class Lock
             return true;
         }
         $setting = Settings::get('lock_failure_readonly');
-        if ($setting === false && $isVersion5) {
-            return trigger_error('Cloakroom: Acquire of session lock was not successful', E_USER_NOTICE);
+        if ($setting === false && self::isPhpRedis5()) {
+            trigger_error('Cloakroom: Acquire of session lock was not successful', E_USER_NOTICE);
+            return true;
         }
-        $result = (int) $setting ? ', session will be read only' : '';
+        $mayRead = (int) $setting !== 0;
+        $result = $mayRead ? ', session will be read only' : '';
         trigger_error("Cloakroom: Failed to acquire session lock$result", E_USER_WARNING);
-        return (bool) (int) $setting;
+        return $mayRead;
     }
 
     public function allowsWrite(): bool
     {
-        if ($this->isOwned && (int) Settings::get('lock_expire') && $this->hasExpired()) {
-            $this->isReadOnly = true;
-            trigger_error('Cloakroom: Session lock expired', E_USER_WARNING);
+        if ($this->isOwned && (int) Settings::get('lock_expire')) {
+            $hasExpired = $this->hasExpired();
+            if ($hasExpired) {
+                $this->isReadOnly = true;
+                trigger_error('Cloakroom: Session lock expired', E_USER_WARNING);
+            }
         }
         return !$this->isReadOnly;
     }
@@ -72,12 +72,33 @@ final class Lock
     /** Releases the lock. Errors are only logged: the session is already saved, or another error is being thrown. */
     public function release(): void
     {
+        if (!$this->isOwned) {
+            return;
+        }
         try {
-            $this->isOwned && $this->delete();
+            $this->delete();
         } catch (StoreException $e) {
             error_log("Cloakroom: a session stays locked for up to $this->seconds s: {$e->getMessage()}");
         }
         $this->isOwned = false;
+    }
+
+    /** Tries to take the lock as often as phpredis would. A negative `lock_retries` never runs out. */
+    private function waitForLock(): void
+    {
+        $retries = (int) Settings::get('lock_retries') ?: (self::isPhpRedis5() ? 10 : 100);
+        $microseconds = (int) Settings::get('lock_wait_time') ?: (self::isPhpRedis5() ? 2000 : 20000);
+        $this->tryToTake();
+        while (!$this->isOwned && $retries !== 0) {
+            $retries--;
+            usleep(max(0, $microseconds));
+            $this->tryToTake();
+        }
+    }
+
+    private static function isPhpRedis5(): bool
+    {
+        return (int) phpversion('redis') === 5;
     }
 
     /** Takes the lock if it is free, and returns its previous owner. This is safe to retry after a lost reply. */
@@ -95,7 +116,8 @@ final class Lock
         try {
             return $this->tryToTake() !== $this->owner;
         } catch (StoreException $e) {
-            return $e->is('OOM') ? false : throw $e;
+            $e->throwUnless('OOM');
+            return false;
         }
     }
 
@@ -106,9 +128,11 @@ final class Lock
             $connection->callWithRetry(['DELIFEQ', $this->key, $this->owner], static fn ($count) => $count === 1);
         } catch (StoreException $e) {
             // If the account may not run the atomic release, fall back to expiring the lock with SET.
-            $e->is('NOPERM', 'ERR') || throw $e;
+            $e->throwUnless('NOPERM', 'ERR');
             $this->tryToTake();
-            $this->isOwned && $connection->call(['SET', $this->key, $this->owner, 'XX', 'PXAT', 1]);
+            if ($this->isOwned) {
+                $connection->call(['SET', $this->key, $this->owner, 'XX', 'PXAT', 1]);
+            }
         }
     }
 }

@@ -68,19 +68,36 @@ final class Read
      * @param array<string> $fields
      * @return list<string|int> the options of SESSION.SAVE that write the fields to this session only
      */
-    public function changesTo(array $fields, bool $replaces = false): array
+    public function changesTo(array $fields): array
     {
-        $old = $replaces ? [] : $this->fields;
-        [$names, $omitted] = [array_keys($fields), $replaces ? [] : $this->updated];
-        $gone = array_keys(array_diff_key($old, $fields, $omitted));
-        $changed = array_diff_assoc($omitted ? array_diff_key($fields, $omitted) : $fields, $old);
-        $keepsOrder = $replaces || $this->handle === null || $names === array_keys(array_intersect_key($old, $fields));
+        $names = array_keys($fields);
+        $gone = array_keys(array_diff_key($this->fields, $fields, $this->updated));
+        $writable = $this->updated ? array_diff_key($fields, $this->updated) : $fields;
+        $changed = array_diff_assoc($writable, $this->fields);
+        $keepsOrder = $this->handle === null || $names === array_keys(array_intersect_key($this->fields, $fields));
         return [
-            ...($this->handle === null ? [] : ['IFHANDLE', $this->handle]),
-            ...($replaces ? ['REPLACE'] : []),
+            ...$this->condition(),
             ...($gone ? ['DEL', count($gone), ...$gone] : []),
             ...Connection::pairs('FIELDS', array_map(Fields::stored(...), $changed)),
             ...($keepsOrder ? [] : ['ORDER', count($names), ...$names]),
         ];
+    }
+
+    /**
+     * Like changesTo(), but replaces all stored fields.
+     *
+     * @param array<string> $fields
+     * @return list<string|int>
+     */
+    public function replacementBy(array $fields): array
+    {
+        $values = Connection::pairs('FIELDS', array_map(Fields::stored(...), $fields));
+        return [...$this->condition(), 'REPLACE', ...$values];
+    }
+
+    /** @return list<string> the option that makes the server drop a write unless the id still has this session */
+    private function condition(): array
+    {
+        return $this->handle === null ? [] : ['IFHANDLE', $this->handle];
     }
 }

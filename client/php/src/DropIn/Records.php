@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\DropIn;
 
+use Cloakroom\Compat\OlderServer;
 use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\Ids;
@@ -43,7 +44,8 @@ final class Records
         if ($read->handle !== null || $this->oldKeys === null) {
             return $read;
         }
-        if ($fields = $this->oldKeys->read($id)) {
+        $fields = $this->oldKeys->read($id);
+        if ($fields) {
             $this->move($this->oldKeys, $id, $fields);
         }
         // Read the session again even if no phpredis key was found: another request may just have migrated it.
@@ -82,7 +84,7 @@ final class Records
         array $options,
     ): ?string {
         $args = ['IDLE', self::lifetime(), ...$this->label($user), ...$options];
-        return $this->call('SESSION.SAVE', $this->storedId($id), $args, [], $start, $user)[1] ?? null;
+        return $this->call('SESSION.SAVE', $this->storedId($id), $args, start: $start, user: $user)[1] ?? null;
     }
 
     public function destroy(#[\SensitiveParameter] string $id): void
@@ -91,12 +93,16 @@ final class Records
         $this->connection->callWithRetry(['SESSION.DESTROY', $this->storedId($id), 'NS', $this->namespace]);
     }
 
-    /** Whether the session has ended since `$read`. If not, stores its latest fields and its updates in `$read`. */
-    public function hasEnded(Read $read): bool
+    /** Stores a session's latest fields and its updates in `$read`. Returns false if it has ended since that read. */
+    public function refresh(Read $read): bool
     {
-        $now = $read->handle === null ? $read : $this->find($read->id);
-        if ($now->handle !== $read->handle) {
+        if ($read->handle === null) {
+            $read->latest = $read->fields;
             return true;
+        }
+        $now = $this->find($read->id);
+        if ($now->handle !== $read->handle) {
+            return false;
         }
         $read->latest = $now->fields;
         if ($read->user !== '' && $read->seen !== null && $now->seen > $read->seen) {
@@ -106,7 +112,7 @@ final class Records
             $read->updated += $updates[1] ?? $changed;
             $read->seen = $now->seen;
         }
-        return false;
+        return true;
     }
 
     /**
@@ -118,8 +124,14 @@ final class Records
      */
     public function userOf(array $fields, ?array $data = null): string
     {
-        $data = $this->user === null ? [] : $data ?? Fields::data($fields);
-        $user = $data ? (\is_string($this->user) ? $data[$this->user] ?? null : ($this->user)($data)) : null;
+        if ($this->user === null) {
+            return '';
+        }
+        $data ??= Fields::data($fields);
+        if (!$data) {
+            return '';
+        }
+        $user = \is_string($this->user) ? $data[$this->user] ?? null : ($this->user)($data);
         if ($user !== null && !\is_string($user) && !\is_int($user)) {
             $type = get_debug_type($user);
             throw new \UnexpectedValueException("The option \"user\" must give a string, an int or null, not $type");
@@ -131,7 +143,11 @@ final class Records
     public function storedId(string $id): string
     {
         $successor = \strlen($id) === 47 ? Ids::successor($id) : null;
-        return $successor === null || $this->call('SESSION.LOAD', $id, []) ? $id : $successor;
+        if ($successor === null) {
+            return $id;
+        }
+        $interimSession = $this->call('SESSION.LOAD', $id, []);
+        return $interimSession === null ? $successor : $id;
     }
 
     public function users(): Users
@@ -151,12 +167,12 @@ final class Records
         if ($reply === null) {
             return new Read($id);
         }
-        [, $idle, $quietMs, $handle, $user] = $reply;
-        // Servers before 0.6.0 send no version, which leaves an odd number of elements.
-        $hasVersion = \count($reply) % 2 === 0;
-        $fields = Fields::ofReply($reply, $hasVersion ? 6 : 5);
-        $read = new Read($id, $handle, $user, $fields, (int) $idle, (int) $quietMs);
-        $read->seen = $hasVersion ? (int) $reply[5] : null;
+        if (\count($reply) % 2 === 1) {
+            $reply = OlderServer::withMissingVersion($reply);
+        }
+        [, $idle, $quietMs, $handle, $user, $version] = $reply;
+        $read = new Read($id, $handle, $user, Fields::ofReply($reply, at: 6), (int) $idle, (int) $quietMs);
+        $read->seen = $version === null ? null : (int) $version;
         return $read;
     }
 
@@ -172,12 +188,7 @@ final class Records
         try {
             $args = [...$this->label($this->userOf($fields)), 'AUTHAT', $old->takeover->since];
             array_push($args, ...(new Read($id))->changesTo($fields));
-            $isSettled = $this->save($id, ['NX', ...$args], $idle) || $this->find($id)->handle;
-            // The server rejects an NX write to a recently ended id. If the phpredis key still exists, retry without
-            // NX: the id must have ended in another namespace, because a logout in this one deletes that key first.
-            if (!$isSettled && $old->read($id)) {
-                $this->save($id, $args, $idle);
-            }
+            $this->createOnce($old, $id, $args, $idle);
         } catch (\Throwable $e) {
             $old->giveUp($e);
         }
@@ -185,6 +196,34 @@ final class Records
     }
 
     /**
+     * Stores a session that migrates, unless another request has stored or ended it meanwhile.
+     *
+     * @param list<string|int> $options
+     */
+    private function createOnce(OldKeys $old, #[\SensitiveParameter] string $id, array $options, int $idle): void
+    {
+        $handle = $this->save($id, ['NX', ...$options], $idle);
+        if ($handle !== null) {
+            return;
+        }
+        $other = $this->find($id);
+        if ($other->handle !== null) {
+            return;
+        }
+        // The server rejects an NX write to a recently ended id. If the phpredis key still exists, retry without NX:
+        // the id must have ended in another namespace, because a logout in this one deletes that key first.
+        $fields = $old->read($id);
+        if ($fields) {
+            $this->save($id, $options, $idle);
+        }
+    }
+
+    /**
+     * Sends SESSION.LOAD or SESSION.SAVE, with the request's age if it logs `$user` in.
+     *
+     * If the reply is lost, Connection::callWithRetry() sends the command once more. If that reply is lost too, this
+     * throws. The id and the cookie are PHP's and stay as they are, so the next request finds whatever was stored.
+     *
      * @param list<string|int> $options
      * @param array<string, list<int>> $optional see Connection::call()
      * @return list<string>|null the reply's elements, starting with the session id
@@ -198,19 +237,28 @@ final class Records
         string $user = '',
     ): ?array {
         $expected = static function (mixed $reply) use ($id, &$elements): ?bool {
+            // With JOINED, the reply is one string, whose first byte separates the elements.
             $elements = \is_string($reply) && $reply !== '' ? explode($reply[0], substr($reply, 1)) : $reply;
-            if (!\is_array($elements) || ($elements[0] ?? null) !== $id) {
-                return $reply === null ? null : false;
-            }
-            // phpredis returns false for the elements that it has not received.
-            return \is_string(end($elements)) || throw new StoreException('The reply is incomplete');
+            return $reply === null ? null : self::isReplyFor($id, $elements);
         };
         $args = [$command, $this->namespace, $id, ...$options];
         if ($start && $user !== '') {
             $start->send($this->connection, $args, $user, $expected);
         } else {
-            $this->connection->callWithRetry($args, $expected, null, $optional);
+            $this->connection->callWithRetry($args, $expected, optional: $optional);
         }
         return $elements;
+    }
+
+    private static function isReplyFor(#[\SensitiveParameter] string $id, mixed $elements): bool
+    {
+        if (!\is_array($elements) || ($elements[0] ?? null) !== $id) {
+            return false;
+        }
+        // phpredis returns false for the elements that it has not received.
+        if (!\is_string($elements[\count($elements) - 1])) {
+            throw new StoreException('The reply is incomplete');
+        }
+        return true;
     }
 }

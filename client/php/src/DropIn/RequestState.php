@@ -11,7 +11,12 @@ use Cloakroom\Internal\Users;
 use Cloakroom\StoreException;
 use Cloakroom\Symfony\Bags;
 
-/** @internal Tracks a request's session reads and writes. A write never affects a later session that reuses the id. */
+/**
+ * @internal Tracks a request's session reads and writes. Start reading at write().
+ *
+ * PHP chooses the ids, and may use one again after a logout. So each write names the handle of the session that the
+ * request has read, and the server drops it if the id has no session or another one by now.
+ */
 final class RequestState
 {
     /** The limit on remembered reads. A process that never starts a session would otherwise collect them forever. */
@@ -26,7 +31,7 @@ final class RequestState
     private array $lost = [];
     /** The last logged-in session that PHP used. A new session for the same user is treated as a copy of it. */
     private ?Read $login = null;
-    /** The session that copyLogin() created, until PHP writes it. */
+    /** The session that copyLogin() created in advance, until PHP writes it. */
     private ?Read $copy = null;
     /** Whether leaveEnded() has discarded the request's data, so that a user in it must have logged in since. */
     private bool $expectsLogin = false;
@@ -38,11 +43,19 @@ final class RequestState
 
     public function read(#[\SensitiveParameter] string $id): string
     {
-        [$read, $earlier] = [$this->records->load($id), $this->reads[$id] ?? null];
-        if ($earlier?->handle === null || $earlier->handle === $read->handle || $earlier->isRevoked) {
-            $this->remember($read, isNew: $earlier?->isNew && $earlier->handle === $read->handle);
+        $read = $this->records->load($id);
+        $earlier = $this->reads[$id] ?? null;
+        $isSameSession = $earlier?->handle === $read->handle;
+        // If another request has ended the session since an earlier read, that read stays on record. The page may still
+        // have its data, which must not be saved to a later session with this id.
+        if ($isSameSession || $earlier?->handle === null || $earlier->isRevoked) {
+            $this->remember($read, isNew: $isSameSession && $earlier?->isNew);
         }
-        return $read->handle === null ? '' : $read->text = Fields::text($read->fields);
+        if ($read->handle === null) {
+            return '';
+        }
+        $read->text = Fields::text($read->fields);
+        return $read->text;
     }
 
     public function hasDestroyedLogin(): bool
@@ -56,22 +69,34 @@ final class RequestState
      */
     public function copyLogin(#[\SensitiveParameter] string $id): void
     {
-        [$records, $old, $user] = [$this->records, $this->login, $this->login->user];
-        if ($records->userOf([], $_SESSION ?? []) !== $user || $this->continuesEndedLogin($id, $user, $old->fields)) {
+        $previous = $this->login;
+        assert($previous !== null);
+        $user = $previous->user;
+        if ($this->records->userOf([], $_SESSION ?? []) !== $user) {
             return;
         }
-        $fields = (new Read($id))->changesTo($old->merged($old->fields));
+        $undoesLogout = $this->continuesEndedLogin($id, $user, $previous->fields);
+        if ($undoesLogout) {
+            return;
+        }
+        $options = (new Read($id))->changesTo($previous->merged($previous->fields));
         try {
-            $handle = $records->saveAs($user, $this->startOf($old), $id, $fields);
+            $handle = $this->records->saveAs($user, $this->startOf($previous), $id, $options);
         } catch (StoreException $e) {
+            if ($e->isLostReply()) {
+                throw $e;
+            }
             // Ignore a rejected login here, because the later write reports it.
-            $handle = $e->is('', 'UNCERTAIN') ? throw $e : null;
+            return;
         }
-        if ($handle !== null) {
-            $this->copy = new Read($id, $handle, $user, $old->fields);
-            [$this->copy->text, $this->copy->seen, $this->copy->updated] = [null, self::FIRST_VERSION, $old->updated];
-            $this->remember($this->copy, isNew: true);
+        if ($handle === null) {
+            return;
         }
+        $this->copy = new Read($id, $handle, $user, $previous->fields);
+        $this->copy->text = null;
+        $this->copy->seen = self::FIRST_VERSION;
+        $this->copy->updated = $previous->updated;
+        $this->remember($this->copy, isNew: true);
     }
 
     /** Deletes the session that copyLogin() saved in advance if PHP never wrote it, as after session_abort(). */
@@ -102,8 +127,9 @@ final class RequestState
         $read = $this->reads[$id];
         $idle = max($read->idle, Records::lifetime());
         $this->records->save($id, ['IFHANDLE', $read->handle], $idle);
+        $read->idle = $idle;
         // The server tracks expiry with a granularity of at most 5% of the idle timeout.
-        [$read->idle, $read->quietMs] = [$idle, min(5000, $idle * 50)];
+        $read->quietMs = min(5000, $idle * 50);
     }
 
     public function touch(#[\SensitiveParameter] string $id): void
@@ -117,84 +143,40 @@ final class RequestState
     /** @param array<mixed>|null $data the decoded session, if available */
     public function write(#[\SensitiveParameter] string $id, string $text, ?array $data): void
     {
-        [$records, $read] = [$this->records, $this->reads[$id] ?? null];
-        if ($read?->handle !== null && $read->text === $text) {
+        $read = $this->reads[$id] ?? null;
+        $isStored = $read?->handle !== null;
+        if ($isStored && $read->text === $text) {
             $this->touch($id);
             return;
         }
-        $user = $records->userOf($fields = Fields::ofText($text, $read->fields ?? []), $data);
-        $isCopy = $id === $this->copy?->id;
-        if ($read?->isRevoked && ($isCopy || $user !== $read->user)) {
-            $read = new Read($id);
-        }
-        $mayLogIn = $read?->handle === null || $read->isNew || $user !== $read->user;
-        if ($mayLogIn && $this->continuesEndedLogin($id, $user, $fields)) {
-            self::logDroppedLogin('the request\'s session has ended. ' . RequestStart::ADVICE);
+        $fields = Fields::ofText($text, $read->fields ?? []);
+        $user = $this->records->userOf($fields, $data);
+        // Nearly every save is a plain merge. It can begin no login, so it needs neither checks nor further classes.
+        $isPlainMerge = $isStored && !$read->isNew && $user === $read->user && $id !== $this->copy?->id;
+        if (!$isPlainMerge) {
+            $this->save($id, $text, $fields, $user);
             return;
         }
-        $relabels = $records->user !== null
-            && ($read === null || ($user !== $read->user && $user !== $records->userOf($read->fields)));
-        $replaces = $read === null || ($relabels && $read->user !== '');
-        $options = $isCopy && !$relabels ? Users::meta($records->meta) : [];
-        if ($relabels) {
-            // A session created by this request may keep its id under the strict-login policy, because no browser has
-            // seen that id.
-            $options = $read?->isNew ? ['RESTART'] : [];
-        }
-        if ($replaces) {
-            $records->oldKeys?->delete($id);
-        }
-        // Copying a session to a new id or logging out rewrites all keys, so merge in concurrent changes first.
-        $source = $read?->handle === null && $user === $this->login?->user && $id === session_id()
-            ? $this->login
-            : null;
-        $sent = $source?->merged($fields) ?? $fields;
-        if ($read && $replaces && $user === '' && array_intersect_assoc($fields, $read->fields)) {
-            $sent = $records->hasEnded($read) ? $fields : array_intersect_key($read->merged($fields), $fields);
-        }
-        try {
-            $args = [...$options, ...($read ?? new Read($id))->changesTo($sent, $replaces)];
-            $start = $relabels ? $this->startOf($read) : null;
-            $handle = $relabels
-                ? $records->saveAs($user, $start, $id, $args)
-                : $records->save($id, $args, seen: $read?->user === '' ? null : $read?->seen);
-            // Replace the data instead of merging, because another user may have logged in meanwhile.
-            if ($handle === null && $relabels && !$replaces) {
-                $handle = $records->saveAs($user, $start, $id, [...$options, ...$read->changesTo($sent, true)]);
-            }
-        } catch (StoreException $e) {
-            $handle = $e->is('REVOKED') ? null : throw $e;
-            self::logDroppedLogin($e->getMessage());
-        }
-        if ($handle === null && $this->expectsLogin && !$relabels && $user !== '') {
-            self::logDroppedLogin('its id has ended. Call session_regenerate_id() after beginLogin()');
-        }
-        $this->copy = $isCopy ? null : $this->copy;
-        // updateAllDevices() may have run just before the new session was created.
-        if ($handle !== null && $source && !$this->hasDestroyedLogin() && !$records->hasEnded($source)) {
-            $merged = $source->merged($fields);
-            if ($merged !== $sent) {
-                $records->save($id, (new Read($id, $handle, $user, $sent))->changesTo($merged));
-            }
-        }
-        if ($handle !== null && $read !== null) {
-            $saved = new Read($id, $handle, $relabels ? $user : $read->user, $fields);
-            $saved->text = $text;
-            $saved->seen = $read->handle === $handle ? $read->seen : self::FIRST_VERSION;
-            $saved->updated = $read->handle === $handle ? $read->updated : $source->updated ?? [];
-            $this->remember($saved, isNew: $read->isNew || $read->handle === null);
+        $handle = $this->merge($read, $fields, $user);
+        if ($handle !== null) {
+            $this->rememberSave($read, new Read($id, $handle, $user, $fields), $text);
         }
     }
 
     public function destroy(#[\SensitiveParameter] string $id): void
     {
         $read = $this->reads[$id] ?? null;
-        if ($read?->fields && $this->isLost($read)) {
-            $this->lost[] = $read;
+        if ($read?->fields) {
+            $isLost = $this->isLost($read);
+            if ($isLost) {
+                $this->lost[] = $read;
+            }
         }
         $this->records->destroy($id);
         unset($this->reads[$id]);
-        $this->copy = $id === $this->copy?->id ? null : $this->copy;
+        if ($id === $this->copy?->id) {
+            $this->copy = null;
+        }
     }
 
     /** Updates all of a user's sessions and returns their count. Also updates `$_SESSION` if its login is unsaved. */
@@ -202,23 +184,28 @@ final class RequestState
     {
         $read = $this->reads[session_id()] ?? null;
         // Throw for an opaque (such as encrypted) session: its user is unknown, so the update would miss it.
-        Fields::isOpaque($read->fields ?? []) && throw Update::storedWhole("this request's has no readable keys");
+        if (Fields::isOpaque($read->fields ?? [])) {
+            throw Update::storedWhole("this request's has no readable keys");
+        }
         $userOf = fn (array $data): string => $this->records->userOf([], Bags::join($data));
-        $own = $read && $user !== '' && $userOf($_SESSION ?? []) === $user;
-        if ($own) {
+        $isOwnUser = $read && $user !== '' && $userOf($_SESSION ?? []) === $user;
+        if ($isOwnUser) {
+            // This throws if the update would change the user of the request's unsaved data.
             $update->changesFor($_SESSION, $userOf);
         }
         [$count, $changes] = $update->run($this->records->users(), $user, $userOf);
-        if ($own) {
-            Bags::update($changes);
+        if (!$isOwnUser) {
+            return $count;
         }
+        Bags::update($changes);
         $login = $this->login;
-        if ($own && $login?->user === $user) {
+        if ($login?->user === $user) {
             $set = array_map(serialize(...), array_intersect_key($_SESSION, $changes));
             $login->fields = Changes::apply($login->fields, $set + $changes);
-            $login->latest = $login->text = null;
+            $login->latest = null;
+            $login->text = null;
             // The request may change the fields of its own update again, but not those of another.
-            $this->records->hasEnded($login);
+            $this->records->refresh($login);
             $login->updated = array_diff_key($login->updated, $changes);
         }
         return $count;
@@ -232,7 +219,8 @@ final class RequestState
 
     public function revokeOthers(string $user, #[\SensitiveParameter] string $id): int
     {
-        [$handle, $storedId] = [$this->reads[$id]->handle ?? null, $this->records->storedId($id)];
+        $handle = $this->reads[$id]->handle ?? null;
+        $storedId = $this->records->storedId($id);
         $revoke = fn (): int => $this->records->users()->revokeOthers($user, $handle, $storedId);
         return $this->endSessions($user, $revoke);
     }
@@ -240,25 +228,245 @@ final class RequestState
     /** Allows a login although the request's session may have ended by now. If it has, its data is discarded. */
     public function leaveEnded(): void
     {
-        $ended = array_filter($this->reads, fn (Read $read) => $read->isSession && $this->isLost($read));
+        $ownReads = array_filter($this->reads, static fn (Read $read): bool => $read->isSession);
+        $ended = array_filter($ownReads, $this->isLost(...));
         foreach ($ended as $read) {
-            [$read->isRevoked, $read->text] = [true, null];
+            $read->isRevoked = true;
+            $read->text = null;
         }
         if ($this->lost || $ended) {
             Bags::clear();
-            [$this->lost, $this->login, $this->expectsLogin] = [[], null, true];
+            $this->lost = [];
+            $this->login = null;
+            $this->expectsLogin = true;
         }
     }
 
-    /** Runs a revocation, and notes which of the request's own sessions it has ended. */
+    /**
+     * Saves a session that may begin or end a login.
+     *
+     * @param array<string> $fields
+     */
+    private function save(#[\SensitiveParameter] string $id, string $text, array $fields, string $user): void
+    {
+        $read = $this->readForSave($id, $user);
+        $undoesLogout = $this->undoesLogout($id, $read, $user, $fields);
+        if ($undoesLogout) {
+            self::logDroppedLogin('the request\'s session has ended. ' . RequestStart::ADVICE);
+            return;
+        }
+        $kind = $this->classifySave($read, $user);
+        // A copy under a new id gets all keys, so it must include what other requests have stored under the old one.
+        $previous = $this->previousSession($id, $read, $user);
+        $sent = $previous?->merged($fields) ?? $fields;
+        $handle = $this->send($kind, $id, $read, $sent, $user);
+        if ($id === $this->copy?->id) {
+            $this->copy = null;
+        }
+        if ($handle === null) {
+            return;
+        }
+        if ($previous !== null) {
+            $this->applyConcurrentChanges($previous, new Read($id, $handle, $user, $sent), $fields);
+        }
+        if ($read !== null) {
+            $storedUser = $kind === SaveKind::Merge ? $read->user : $user;
+            $this->rememberSave($read, new Read($id, $handle, $storedUser, $fields), $text, $previous);
+        }
+    }
+
+    /** Returns the read on which a save builds. A request that has revoked its own session may begin another. */
+    private function readForSave(#[\SensitiveParameter] string $id, string $user): ?Read
+    {
+        $read = $this->reads[$id] ?? null;
+        $beginsAnother = $read?->isRevoked && ($id === $this->copy?->id || $user !== $read->user);
+        return $beginsAnother ? new Read($id) : $read;
+    }
+
+    /** @param string $user the user in the data that is being saved */
+    private function classifySave(?Read $read, string $user): SaveKind
+    {
+        if ($read === null) {
+            return SaveKind::Replace;
+        }
+        // The server's user can differ from the one in the data that was read, as when the option `user` is new.
+        $changesUser = $this->records->user !== null
+            && $user !== $read->user
+            && $user !== $this->records->userOf($read->fields);
+        if ($changesUser) {
+            return $read->user === '' ? SaveKind::Login : SaveKind::EndLogin;
+        }
+        return $read->handle === null ? SaveKind::Create : SaveKind::Merge;
+    }
+
+    /**
+     * @param array<string> $fields
+     * @return string|null the session's handle, or null if the server has dropped the save
+     */
+    private function send(
+        SaveKind $kind,
+        #[\SensitiveParameter] string $id,
+        ?Read $read,
+        array $fields,
+        string $user,
+    ): ?string {
+        try {
+            return match ($kind) {
+                SaveKind::Create, SaveKind::Merge => $this->merge($read, $fields, $user),
+                SaveKind::Login => $this->logIn($read, $fields, $user),
+                SaveKind::EndLogin => $this->endLogin($read, $fields, $user),
+                SaveKind::Replace => $this->replace($id, $fields, $user),
+            };
+        } catch (StoreException $e) {
+            self::dropIfRevoked($e);
+            return null;
+        }
+    }
+
+    /**
+     * Sends the changed keys, by the rule "saves merge". For a new session, these are all keys.
+     *
+     * If another request has logged out since the read, the id no longer has the handle that this write names. The
+     * server stores nothing and this returns null, without an error: the rule "what has ended stays ended".
+     *
+     * @param array<string> $fields
+     */
+    private function merge(Read $read, array $fields, string $user): ?string
+    {
+        $meta = $read->id === $this->copy?->id ? Users::meta($this->records->meta) : [];
+        $seen = $read->user === '' ? null : $read->seen;
+        $handle = null;
+        try {
+            $handle = $this->records->save($read->id, [...$meta, ...$read->changesTo($fields)], seen: $seen);
+        } catch (StoreException $e) {
+            self::dropIfRevoked($e);
+        }
+        if ($handle === null && $this->expectsLogin && $user !== '') {
+            self::logDroppedLogin('its id has ended. Call session_regenerate_id() after beginLogin()');
+        }
+        return $handle;
+    }
+
+    /**
+     * Gives an anonymous or new session its user. Records::call() tells what happens if the reply is lost.
+     *
+     * @param array<string> $fields
+     */
+    private function logIn(Read $read, array $fields, string $user): ?string
+    {
+        assert($read->user === '' && $user !== '');
+        $handle = $this->saveAs($user, $read, $read->changesTo($fields));
+        if ($handle !== null) {
+            return $handle;
+        }
+        // Another user may have logged in under this id since the read. Her keys must not be merged into this login.
+        return $this->saveAs($user, $read, $read->replacementBy($fields));
+    }
+
+    /**
+     * Stores a logout, or the login of another user.
+     *
+     * @param array<string> $fields
+     */
+    private function endLogin(Read $read, array $fields, string $user): ?string
+    {
+        assert($read->handle !== null && $read->user !== $user);
+        $this->records->oldKeys?->delete($read->id);
+        // A logout rewrites the keys that it keeps. Another request may have changed them since the read.
+        if ($user === '' && array_intersect_assoc($fields, $read->fields)) {
+            $isLive = $this->records->refresh($read);
+            if ($isLive) {
+                $fields = array_intersect_key($read->merged($fields), $fields);
+            }
+        }
+        return $this->saveAs($user, $read, $read->replacementBy($fields));
+    }
+
+    /** @param array<string> $fields */
+    private function replace(#[\SensitiveParameter] string $id, array $fields, string $user): ?string
+    {
+        $this->records->oldKeys?->delete($id);
+        $options = (new Read($id))->replacementBy($fields);
+        if ($this->records->user === null) {
+            return $this->records->save($id, $options);
+        }
+        return $this->records->saveAs($user, $this->start, $id, $options);
+    }
+
+    /**
+     * Saves a change of user to the session that was read.
+     *
+     * @param list<string|int> $changes
+     */
+    private function saveAs(string $user, Read $read, array $changes): ?string
+    {
+        // A session that this request has created may keep its id under the strict-login policy, because no browser has
+        // seen that id.
+        $options = $read->isNew ? ['RESTART', ...$changes] : $changes;
+        return $this->records->saveAs($user, $this->startOf($read), $read->id, $options);
+    }
+
+    /** Returns the session of which a save is a copy, as after session_regenerate_id(). */
+    private function previousSession(#[\SensitiveParameter] string $id, ?Read $read, string $user): ?Read
+    {
+        $isCopy = $read?->handle === null && $user === $this->login?->user && $id === session_id();
+        return $isCopy ? $this->login : null;
+    }
+
+    /**
+     * Upholds the rule "an update of all sessions stays". An update may have run after this request read the previous
+     * session, and before it stored the copy. That update has then reached only the previous session.
+     *
+     * @param Read $stored the copy as it was sent
+     * @param array<string> $fields the request's own fields
+     */
+    private function applyConcurrentChanges(Read $previous, Read $stored, array $fields): void
+    {
+        if ($this->hasDestroyedLogin()) {
+            return;
+        }
+        $isLive = $this->records->refresh($previous);
+        if (!$isLive) {
+            return;
+        }
+        $merged = $previous->merged($fields);
+        if ($merged !== $stored->fields) {
+            $this->records->save($stored->id, $stored->changesTo($merged));
+        }
+    }
+
+    /** Makes `$saved` the read on which the request's next save builds, in place of `$read`. */
+    private function rememberSave(Read $read, Read $saved, string $text, ?Read $previous = null): void
+    {
+        $saved->text = $text;
+        if ($saved->handle === $read->handle) {
+            $saved->seen = $read->seen;
+            $saved->updated = $read->updated;
+        } else {
+            $saved->seen = self::FIRST_VERSION;
+            $saved->updated = $previous->updated ?? [];
+        }
+        $this->remember($saved, isNew: $read->isNew || $read->handle === null);
+    }
+
+    /** Runs a revocation, and records which of the request's own sessions it has ended. */
     private function endSessions(string $user, \Closure $revoke): int
     {
-        $own = array_filter($this->reads, fn (Read $read) => $read->user === $user && !$this->isLost($read));
+        $usersReads = array_filter($this->reads, static fn (Read $read): bool => $read->user === $user);
+        $own = array_filter($usersReads, fn (Read $read): bool => !$this->isLost($read));
         $count = $revoke();
         foreach ($own as $read) {
-            $read->isRevoked = $this->records->hasEnded($read);
+            $isLive = $this->records->refresh($read);
+            $read->isRevoked = !$isLive;
         }
         return $count;
+    }
+
+    /** Logs a login that the rule "a revocation refuses earlier logins" has stopped. Throws any other error. */
+    private static function dropIfRevoked(StoreException $error): void
+    {
+        $error->throwUnless('REVOKED');
+        self::logDroppedLogin($error->getMessage());
     }
 
     private static function logDroppedLogin(string $reason): void
@@ -266,14 +474,15 @@ final class RequestState
         error_log("Cloakroom: a login was not saved: $reason");
     }
 
-    private function startOf(?Read $read): ?RequestStart
+    private function startOf(Read $read): RequestStart
     {
-        return $this->start ?? ($read ? new RequestStart($read->time) : null);
+        return $this->start ?? new RequestStart($read->time);
     }
 
     private function remember(Read $read, bool $isNew): void
     {
-        [$read->isNew, $read->isSession] = [$isNew, $read->id === session_id()];
+        $read->isNew = $isNew;
+        $read->isSession = $read->id === session_id();
         $this->reads[$read->id] = $read;
         if ($read->isSession && $read->handle !== null) {
             $this->login = $read->user === '' ? null : $read;
@@ -286,27 +495,65 @@ final class RequestState
     /** Whether the session was ended by someone other than the current request. */
     private function isLost(Read $read): bool
     {
-        return !$read->isRevoked && $this->records->hasEnded($read);
+        if ($read->isRevoked) {
+            return false;
+        }
+        return !$this->records->refresh($read);
     }
 
     /**
-     * Whether a write would undo a concurrent logout by copying the login to `$id`, as after session_regenerate_id() or
-     * when impersonating another user. Without the option `user`, any copied key counts as a login.
+     * Whether a save must be dropped because it would undo a logout. The handle already protects a session that was
+     * there before this request and keeps its user.
+     *
+     * @param array<string> $fields
+     */
+    private function undoesLogout(#[\SensitiveParameter] string $id, ?Read $read, string $user, array $fields): bool
+    {
+        $mayLogIn = $read?->handle === null || $read->isNew || $user !== $read->user;
+        if (!$mayLogIn) {
+            return false;
+        }
+        return $this->continuesEndedLogin($id, $user, $fields);
+    }
+
+    /**
+     * Whether a write would copy a login that has ended to `$id`. Suppose that this request reads Ana's session, that
+     * another request logs her out, and that this one then calls session_regenerate_id(). The new id has no handle that
+     * could fail, so she would be logged in again, against the rule "what has ended stays ended".
      *
      * @param array<string> $fields
      */
     private function continuesEndedLogin(string $id, string $user, array $fields): bool
     {
-        foreach ([...$this->lost, ...array_values(array_diff_key($this->reads, [$id => 0]))] as $old) {
-            $isOwn = $old->isSession && $id === session_id();
-            $oldUser = $user === '' || $old->user !== '' ? $old->user : $this->records->userOf($old->fields);
-            $continues = $this->records->user === null
-                ? $isOwn && array_intersect_key($old->fields, $fields)
-                : $user !== '' && $oldUser !== '' && ($isOwn || $user === $oldUser);
-            if ($continues && $this->isLost($old)) {
+        $otherReads = array_values(array_diff_key($this->reads, [$id => 0]));
+        foreach ([...$this->lost, ...$otherReads] as $old) {
+            if (!$this->mayStemFrom($old, $id, $user, $fields)) {
+                continue;
+            }
+            $isLost = $this->isLost($old);
+            if ($isLost) {
                 return true;
             }
         }
         return false;
+    }
+
+    /**
+     * Whether the login in a write may stem from `$old`: it has the same user, or PHP's own session has changed its id
+     * or user, as for an impersonation. Without the option `user`, any copied key counts as a login.
+     *
+     * @param array<string> $fields
+     */
+    private function mayStemFrom(Read $old, string $id, string $user, array $fields): bool
+    {
+        $areBothOwn = $old->isSession && $id === session_id();
+        if ($this->records->user === null) {
+            return $areBothOwn && array_intersect_key($old->fields, $fields);
+        }
+        if ($user === '') {
+            return false;
+        }
+        $oldUser = $old->user === '' ? $this->records->userOf($old->fields) : $old->user;
+        return $oldUser !== '' && ($areBothOwn || $user === $oldUser);
     }
 }

@@ -34,26 +34,24 @@ final class SavePath
             throw self::invalid('it must name a server, as in tcp://127.0.0.1:6379?namespace=shop');
         }
         parse_str($query, $parameters);
-        foreach ($this->parameters = $parameters as $name => $value) {
-            if (in_array($name, self::NUMBERS, true) && !is_numeric($value)) {
-                throw self::invalid("$name must be a number");
-            } elseif (in_array($name, self::TEXTS, true) && !is_string($value)) {
-                throw self::invalid("$name must be a single value");
-            }
-        }
-        is_array($parameters['stream'] ?? []) || throw self::invalid('stream takes options, as in stream[cafile]=');
-        $this->namespace = $parameters['namespace']
-            ?? throw self::invalid('it needs the parameter namespace, as in tcp://127.0.0.1:6379?namespace=shop');
+        self::validate($parameters);
+        $this->parameters = $parameters;
+        $this->namespace = $parameters['namespace'];
         $this->user = isset($parameters['user']) ? self::userOf($parameters['user']) : null;
         $this->takeOver = isset($parameters['take_over']) ? $this->takeOverOf($parameters['take_over']) : null;
     }
 
     public function connect(): \Redis
     {
-        extension_loaded('redis') || throw new \RuntimeException('The prepend file needs the extension phpredis');
-        [$redis, $address, $given] = [new \Redis(), $this->address, $this->parameters];
+        if (!extension_loaded('redis')) {
+            throw new \RuntimeException('The prepend file needs the extension phpredis');
+        }
+        $address = $this->address;
+        $given = $this->parameters;
         $host = isset($address['host']) ? ($address['scheme'] ?? 'tcp') . '://' . trim($address['host'], '[]') : null;
-        $isConnected = $redis->{self::isOn($given['persistent'] ?? '') ? 'pconnect' : 'connect'}(
+        $method = self::isOn($given['persistent'] ?? '') ? 'pconnect' : 'connect';
+        $redis = new \Redis();
+        $isConnected = $redis->$method(
             $host ?? $address['path'],
             $host ? $address['port'] ?? 6379 : 0,
             (float) ($given['timeout'] ?? self::TIMEOUT_SECONDS),
@@ -62,9 +60,14 @@ final class SavePath
             (float) ($given['read_timeout'] ?? self::TIMEOUT_SECONDS),
             array_filter(['auth' => $given['auth'] ?? null, 'stream' => $given['stream'] ?? null]),
         );
-        $isConnected || throw new \RedisException('Cannot connect to the server of session.save_path');
+        if (!$isConnected) {
+            throw new \RedisException('Cannot connect to the server of session.save_path');
+        }
         if (($given['database'] ?? -1) >= 0 && $this->usesDatabase()) {
-            $redis->select((int) $given['database']) || throw self::invalid("database: {$redis->getLastError()}");
+            $isSelected = $redis->select((int) $given['database']);
+            if (!$isSelected) {
+                throw self::invalid("database: {$redis->getLastError()}");
+            }
         }
         return $redis;
     }
@@ -87,6 +90,25 @@ final class SavePath
         return array_map(static fn ($name) => "$name in session.save_path", [...$names, ...array_keys($unused)]);
     }
 
+    /** @param array<mixed> $parameters */
+    private static function validate(#[\SensitiveParameter] array $parameters): void
+    {
+        foreach ($parameters as $name => $value) {
+            if (in_array($name, self::NUMBERS, true) && !is_numeric($value)) {
+                throw self::invalid("$name must be a number");
+            }
+            if (in_array($name, self::TEXTS, true) && !is_string($value)) {
+                throw self::invalid("$name must be a single value");
+            }
+        }
+        if (!is_array($parameters['stream'] ?? [])) {
+            throw self::invalid('stream takes options, as in stream[cafile]=');
+        }
+        if (!isset($parameters['namespace'])) {
+            throw self::invalid('it needs the parameter namespace, as in tcp://127.0.0.1:6379?namespace=shop');
+        }
+    }
+
     /** Sessions are in no database, but locks and the keys of a migration are. */
     private function usesDatabase(): bool
     {
@@ -101,7 +123,9 @@ final class SavePath
     private static function userOf(string|array $keys): string|\Closure
     {
         foreach ((array) $keys as $key) {
-            (is_string($key) && $key !== '') || throw self::invalid('user must name a key of $_SESSION');
+            if (!is_string($key) || $key === '') {
+                throw self::invalid('user must name a key of $_SESSION');
+            }
         }
         $enter = static fn (mixed $value, string $key): mixed => ((array) $value)[$key] ?? null;
         return is_string($keys) ? $keys : static fn (array $data): mixed => array_reduce($keys, $enter, $data);

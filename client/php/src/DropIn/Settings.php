@@ -13,7 +13,8 @@ final class Settings
     /** Reads a `redis.session.*` setting from php.ini, even if phpredis is missing or does not know it. */
     public static function get(string $name): string|false
     {
-        $value = \ini_get($name = "redis.session.$name");
+        $name = "redis.session.$name";
+        $value = \ini_get($name);
         return $value === false ? \get_cfg_var($name) : $value;
     }
 
@@ -21,7 +22,8 @@ final class Settings
     public static function logIgnored(?SavePath $path): void
     {
         $ignored = $path?->ignored() ?? [];
-        if ($path === null && str_contains($text = session_save_path(), '?')) {
+        $text = session_save_path();
+        if ($path === null && str_contains($text, '?')) {
             preg_match_all('/[?&](\w+)[[=]/', $text, $names);
             $ignored[] = 'session.save_path (' . implode(', ', array_unique($names[1])) . ')';
         }
@@ -31,6 +33,8 @@ final class Settings
                 $ignored[] = "redis.session.$name";
             }
         }
-        $ignored && error_log('Cloakroom: the session handler ignores these settings: ' . implode(', ', $ignored));
+        if ($ignored) {
+            error_log('Cloakroom: the session handler ignores these settings: ' . implode(', ', $ignored));
+        }
     }
 }
