@@ -11,9 +11,14 @@ use Illuminate\Auth\SessionGuard;
 use Symfony\Component\HttpFoundation\Response;
 
 /**
- * @internal Follows one request's "remember me" cookies. It resumes their device, ties new ones and ends old ones.
+ * @internal Follows one request's remember cookies. It resumes their device, links new ones and ends old ones.
  *
  * The cookies of all guards share the device's secret. Only the guard that owns the session resumes it.
+ *
+ *     an automatic login    beforeRecall(), takeRecaller(), logIn(), and cancelLogin() if the server refuses it
+ *     any other login       beforeLogin(), afterLogin()
+ *     a logout              afterLogout()
+ *     the save              linkCookies(), which acts on what the others have recorded
  */
 final class CookieLinks
 {
@@ -30,8 +35,8 @@ final class CookieLinks
     private bool $hasLoggedIn = false;
     /** @var list<string> The guards that have logged out since the last linkCookies(). */
     private array $loggedOut = [];
-    /** @var array<string, string> The values of the cookies that tie() has queued with a secret, by name. */
-    private array $tied = [];
+    /** @var array<string, string> The values of the cookies that linkCookies() has given a secret, by name. */
+    private array $linked = [];
 
     public function __construct(private readonly Session $session, private readonly RememberMe $rememberMe)
     {
@@ -52,19 +57,16 @@ final class CookieLinks
             return;
         }
         $owner = $this->ownerOf($cookie);
-        if ($owner === null && $cookie->secret !== null && !$this->server->isUnavailable) {
+        if ($owner !== null) {
+            $this->offerLinked($cookie);
+            return;
+        }
+        $hasDeviceEnded = $cookie->secret !== null && !$this->server->isUnavailable;
+        if ($hasDeviceEnded) {
             Recaller::delete($name);
             return;
         }
-        if ($owner !== null) {
-            $cookie = (new RememberMe($cookie->guard))->updated($cookie) ?? $cookie;
-            request()->cookies->set($name, $cookie->text($cookie->secret));
-        }
         $this->offered[$cookie->key()] = $cookie;
-        if ($owner !== null && $cookie->guard !== $this->rememberMe->guard && $this->session->user === '') {
-            // Let the owner's guard resume the device first, so that this login becomes part of it.
-            self::guard($this->rememberMe->guard)?->user();
-        }
     }
 
     /**
@@ -80,7 +82,8 @@ final class CookieLinks
         $guard = $cookie ? self::guard($cookie->guard) : null;
         // In Laravel 13, viaRemember() stays true after the guard has rejected the cookie's password hash.
         $isUsed = $guard?->viaRemember() && $guard->hasUser() && self::isLoggedIn($cookie, $attributes);
-        return $this->used = $isUsed ? $cookie : null;
+        $this->used = $isUsed ? $cookie : null;
+        return $this->used;
     }
 
     /**
@@ -91,18 +94,20 @@ final class CookieLinks
      */
     public function logIn(Recaller $cookie, string $user, array $data): void
     {
-        [$session, $owner] = [$this->session, $this->owners[$cookie->name]];
+        assert(array_key_exists($cookie->name, $this->owners));
+        $session = $this->session;
+        $owner = $this->owners[$cookie->name];
         if ($user === $session->user) {
+            // The cookie's guard does not own the session, so its login only adds a privilege.
             $session->renewal()->grant($data, $session->makeId($user));
         } elseif ($user === $owner) {
-            $isResumed = $this->server->resumeDevice($cookie->secret, $user, $data);
-            $isResumed || throw new StoreException('REVOKED the device has been logged out');
+            $this->resumeDevice($cookie, $user, $data);
         } else {
-            // As long as no cookie can get a secret, each would be refused after the user's first revocation.
-            $overrules = fn (): bool => $owner !== null || $this->server->isUnavailable || !$this->server->canIssue();
+            $overrules = fn (): bool => $this->overrulesRevocation($owner);
             $this->server->logInWithout($cookie->value, $user, $data, Remembered::EARLIEST, $overrules);
         }
         if ($session->user !== '' && $session->user !== $owner && !$this->server->isUnavailable) {
+            // The cookie is not linked to this session yet. Queue it, so that linkCookies() does that.
             $cookie->queue(secret: null);
         }
     }
@@ -125,7 +130,11 @@ final class CookieLinks
             (new RememberMe($cookie->guard))->forget($guard->getUser(), [], keepThisDevice: false);
         }
         // Reset the guard directly: forgetUser() is missing in Laravel 8, and would leave viaRemember() true.
-        (fn () => [$this->user, $this->viaRemember] = [null, false])->call($guard);
+        $resetGuard = function (): void {
+            $this->user = null;
+            $this->viaRemember = false;
+        };
+        $resetGuard->call($guard);
         $this->rememberMe->forgetThisDevice();
         return true;
     }
@@ -172,36 +181,72 @@ final class CookieLinks
      */
     public function linkCookies(array $issued, array $attributes): void
     {
-        [$session, $hasLoggedIn, $loggedOut] = [$this->session, $this->hasLoggedIn, $this->loggedOut];
-        [$this->hasLoggedIn, $this->loggedOut] = [false, []];
-        $hasLeft = $loggedOut && $session->user === '';
-        try {
-            if ($issued || $hasLoggedIn || ($hasLeft && $session->isCurrent())) {
+        $session = $this->session;
+        $hasLoggedIn = $this->hasLoggedIn;
+        // While the session has a user, the logout of another guard does not end the device.
+        $loggedOut = $session->user === '' ? $this->loggedOut : [];
+        $this->hasLoggedIn = false;
+        $this->loggedOut = [];
+        if ($issued || $hasLoggedIn || ($loggedOut && $session->isCurrent())) {
+            try {
                 $this->queue($issued, $this->otherCookies($issued, $attributes, $hasLoggedIn), $hasLoggedIn);
-            }
-        } catch (StoreException $e) {
-            $e->is('NOSESSION') || throw $e;
-            // Only the session's current id gets a secret. So a cookie keeps its old one, or is not sent.
-            foreach ($hasLoggedIn ? [] : array_intersect_key($issued, $this->secrets()) as $name => $cookie) {
-                $cookie->queue($this->secrets()[$name]);
-            }
-            return;
-        }
-        foreach (array_intersect_key($this->received, $this->secrets()) as $cookie) {
-            if ($hasLoggedIn || ($hasLeft && in_array($cookie->guard, $loggedOut, true))) {
-                $this->server->forget($cookie->secret);
+            } catch (StoreException $e) {
+                // Another request has renewed or ended the session, and only the current id gets a secret.
+                $e->throwUnless('NOSESSION');
+                if (!$hasLoggedIn) {
+                    $this->queueWithOldSecrets($issued);
+                }
+                return;
             }
         }
+        $this->unlinkCookies($hasLoggedIn ? array_column($this->received, 'guard') : $loggedOut);
     }
 
     /** Warns if a cookie leaves unencrypted, so that a thief could remove its secret. */
     public function checkEncrypted(Response $response): void
     {
-        foreach ($this->tied ? $response->headers->getCookies() : [] as $cookie) {
-            if ($cookie->getValue() === ($this->tied[$cookie->getName()] ?? false)) {
+        if (!$this->linked) {
+            return;
+        }
+        foreach ($response->headers->getCookies() as $cookie) {
+            if ($cookie->getValue() === ($this->linked[$cookie->getName()] ?? false)) {
                 $this->warn('EncryptCookies does not encrypt it');
             }
         }
+    }
+
+    /** Lets the guard accept a cookie whose device is still there. */
+    private function offerLinked(Recaller $cookie): void
+    {
+        // The end of another device may have changed the user's remember token, which the guard compares.
+        $cookie = (new RememberMe($cookie->guard))->updated($cookie) ?? $cookie;
+        request()->cookies->set($cookie->name, $cookie->text($cookie->secret));
+        $this->offered[$cookie->key()] = $cookie;
+        if ($cookie->guard !== $this->rememberMe->guard && $this->session->user === '') {
+            // Let the owner's guard resume the device first, so that this login becomes part of it.
+            self::guard($this->rememberMe->guard)?->user();
+        }
+    }
+
+    /** @param array<mixed> $data */
+    private function resumeDevice(Recaller $cookie, string $user, array $data): void
+    {
+        $isResumed = $this->server->resumeDevice($cookie->secret, $user, $data);
+        if (!$isResumed) {
+            throw new StoreException('REVOKED the device has been logged out');
+        }
+    }
+
+    /**
+     * Whether a cookie may log in although its user has had a revocation. It may if its device has survived that. It
+     * also may as long as no cookie can get a secret, or each would be refused after the user's first revocation.
+     */
+    private function overrulesRevocation(?string $owner): bool
+    {
+        if ($owner !== null || $this->server->isUnavailable) {
+            return true;
+        }
+        return !$this->server->canIssue();
     }
 
     /**
@@ -210,28 +255,91 @@ final class CookieLinks
      */
     private function queue(array $issued, array $others, bool $hasLoggedIn): void
     {
-        [$session, $cookies, $old] = [$this->session, $issued + $others, $this->secrets()];
-        $seconds = max([0, ...array_map(static fn (Recaller $each) => $each->seconds(), array_values($cookies))]);
-        $seconds = $cookies ? $seconds ?: $session->lifetime() : 0;
-        $secret = match (true) {
-            !$session->isCurrent() && ($session->isStored() || $hasLoggedIn) => throw Session::ended(),
-            $session->user === '' => null,
-            !$cookies && $session->user !== $session->userRead && $session->resumedId === null => null,
-            $hasLoggedIn || $this->outdates($issued) => $this->server->replace($seconds, $old),
-            default => $this->server->issue($seconds, current(array_intersect_key($old, $cookies)) ?: null),
-        };
+        $cookies = $issued + $others;
+        $secret = $this->secretFor($cookies, $issued, $hasLoggedIn);
         foreach ($cookies as $name => $cookie) {
             if (isset($issued[$name]) || $cookie->secret !== $secret) {
                 $cookie->queue($secret);
             }
             if ($secret !== null) {
-                $this->tied[$name] = $cookie->text($secret);
+                $this->linked[$name] = $cookie->text($secret);
             }
         }
-        if ($issued && $session->user === '') {
+        if (!$issued) {
+            return;
+        }
+        if ($this->session->user === '') {
             $this->warn("no user of the guard \"{$this->rememberMe->guard}\" owns its session");
-        } elseif ($issued && $this->server->isUnavailable) {
+        } elseif ($this->server->isUnavailable) {
             $this->warn('it needs version 0.6.0 on all nodes, and an account with +session.remember +session.resume');
+        }
+    }
+
+    /**
+     * Gets the device's secret for the cookies that the browser will have. Without cookies, ends that secret. Throws
+     * NOSESSION if the request's id is not the current one.
+     *
+     * @param array<string, Recaller> $cookies
+     * @param array<string, Recaller> $issued those of them that are new
+     */
+    private function secretFor(array $cookies, array $issued, bool $hasLoggedIn): ?string
+    {
+        $session = $this->session;
+        $seconds = $this->secondsFor($cookies);
+        if (!$session->isCurrent() && ($session->isStored() || $hasLoggedIn)) {
+            throw Session::ended();
+        }
+        $isNewDevice = $session->user !== $session->userRead && $session->resumedId === null;
+        if ($session->user === '' || ($isNewDevice && !$cookies)) {
+            // There is no secret to end.
+            return null;
+        }
+        if ($hasLoggedIn || $this->outdates($issued)) {
+            return $this->server->replace($seconds, $this->secrets());
+        }
+        $kept = array_values(array_intersect_key($this->secrets(), $cookies));
+        return $this->server->issue($seconds, $kept[0] ?? null);
+    }
+
+    /**
+     * Returns for how long the cookies need their secret.
+     *
+     * @param array<string, Recaller> $cookies
+     */
+    private function secondsFor(array $cookies): int
+    {
+        if (!$cookies) {
+            return 0;
+        }
+        $seconds = max(array_map(static fn (Recaller $cookie): int => $cookie->seconds(), $cookies));
+        // Cookies that end with the browser get a secret that lasts as long as the session.
+        return $seconds > 0 ? $seconds : $this->session->lifetime();
+    }
+
+    /**
+     * Queues the cookies that came with a secret, with that secret. The others are not sent.
+     *
+     * @param array<string, Recaller> $issued
+     */
+    private function queueWithOldSecrets(array $issued): void
+    {
+        $secrets = $this->secrets();
+        foreach (array_intersect_key($issued, $secrets) as $name => $cookie) {
+            $cookie->queue($secrets[$name]);
+        }
+    }
+
+    /**
+     * Ends the secrets in the request's cookies of these guards.
+     *
+     * @param list<string> $guards
+     */
+    private function unlinkCookies(array $guards): void
+    {
+        foreach (array_intersect_key($this->received, $this->secrets()) as $cookie) {
+            if (in_array($cookie->guard, $guards, true)) {
+                $this->server->forget($cookie->secret);
+            }
         }
     }
 
@@ -261,9 +369,16 @@ final class CookieLinks
      */
     private function otherCookies(array $issued, array $attributes, bool $hasLoggedIn): array
     {
-        $staysValid = fn (Recaller $cookie): bool => $cookie->guard === $this->rememberMe->guard
-            ? !$hasLoggedIn && self::isLoggedIn($cookie, $attributes)
-            : self::isLoggedIn($cookie, $attributes) || ($hasLoggedIn && isset($this->owners[$cookie->name]));
+        $staysValid = function (Recaller $cookie) use ($attributes, $hasLoggedIn): bool {
+            if (!$hasLoggedIn) {
+                return self::isLoggedIn($cookie, $attributes);
+            }
+            // The owner's login ends her earlier cookie. Those of other guards move to the new secret.
+            if ($cookie->guard === $this->rememberMe->guard) {
+                return false;
+            }
+            return self::isLoggedIn($cookie, $attributes) || isset($this->owners[$cookie->name]);
+        };
         return array_filter(array_diff_key($this->received, $issued, Recaller::queued()), $staysValid);
     }
 

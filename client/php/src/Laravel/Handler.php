@@ -16,7 +16,8 @@ final class Handler extends NullSessionHandler
 
     public function read(#[\SensitiveParameter] $sessionId): string
     {
-        if (($data = $this->site->read((string) $sessionId)) === null) {
+        $data = $this->site->read((string) $sessionId);
+        if ($data === null) {
             return '';
         }
         $text = $this->json ? json_encode($data) : serialize($data);
@@ -26,7 +27,8 @@ final class Handler extends NullSessionHandler
     public function write(#[\SensitiveParameter] $sessionId, $data): bool
     {
         $text = $this->site->codec->encrypt && $data ? decrypt($data) : $data;
-        $this->site->write((string) $sessionId, ($this->json ? json_decode($text, true) : unserialize($text)) ?: []);
+        $attributes = $this->json ? json_decode($text, true) : unserialize($text);
+        $this->site->write((string) $sessionId, $attributes ?: []);
         return true;
     }
 

@@ -46,7 +46,7 @@ final class Recaller
     {
         $cookies = [];
         foreach (request()->cookies->all() as $name => $value) {
-            $cookies[$name] = self::parse("$name", $value, null);
+            $cookies[$name] = self::parse("$name", $value, queued: null);
         }
         return array_filter($cookies);
     }
@@ -57,7 +57,8 @@ final class Recaller
         $cookies = [];
         foreach (cookie()->getQueuedCookies() as $cookie) {
             $parsed = self::parse($cookie->getName(), $cookie->getValue(), $cookie);
-            if ($parsed || (!$cookie->getValue() && preg_match(self::NAME, $cookie->getName()))) {
+            $isDeletion = !$cookie->getValue() && preg_match(self::NAME, $cookie->getName());
+            if ($parsed || $isDeletion) {
                 $cookies[$cookie->getName()] = $parsed;
             }
         }

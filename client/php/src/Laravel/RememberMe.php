@@ -76,15 +76,7 @@ final class RememberMe
      */
     public function forget(?Authenticatable $user, array $devices, bool $keepThisDevice): void
     {
-        foreach (array_unique(array_column(array_column($devices, 'meta'), 'guards')) as $guards) {
-            foreach ((array) json_decode($guards, true) as $guard => $id) {
-                $other = new self("$guard");
-                // Skip the same user under a guard with the same provider, because both share one remember token.
-                if ($other->provider() !== $this->provider() || "$id" !== "{$user?->getAuthIdentifier()}") {
-                    $other->forget($other->find("$id"), [], $keepThisDevice);
-                }
-            }
-        }
+        $this->forgetOtherGuards($user, $devices, $keepThisDevice);
         $old = $user?->getRememberToken();
         if (!$old) {
             return;
@@ -92,7 +84,10 @@ final class RememberMe
         $token = substr(substr($old, 0, self::KEPT_CHARS) . Str::random(self::TOKEN_CHARS), 0, self::TOKEN_CHARS);
         $user->setRememberToken($token);
         $this->users()->updateRememberToken($user, $token);
-        foreach ($keepThisDevice ? Recaller::queued() + Recaller::received() : [] as $cookie) {
+        if (!$keepThisDevice) {
+            return;
+        }
+        foreach (Recaller::queued() + Recaller::received() as $cookie) {
             if ($cookie?->user === "{$user->getAuthIdentifier()}" && self::descends($token, $cookie->token)) {
                 $cookie->withToken($token)->queue(secret: null);
             }
@@ -102,7 +97,9 @@ final class RememberMe
     /** Deletes this device's "remember me" cookies for all guards. */
     public function forgetThisDevice(): void
     {
-        array_map(Recaller::delete(...), array_keys(Recaller::queued() + Recaller::received()));
+        foreach (array_keys(Recaller::queued() + Recaller::received()) as $name) {
+            Recaller::delete($name);
+        }
     }
 
     /** Whether the request has a "remember me" cookie without a secret. */
@@ -119,12 +116,30 @@ final class RememberMe
     public function takeQueued(): array
     {
         $hasQueued = app()->resolved('cookie') && cookie()->getQueuedCookies();
+        if (!$hasQueued) {
+            return [];
+        }
         $isUnlinked = static fn (?Recaller $cookie): bool => $cookie !== null && $cookie->secret === null;
-        $cookies = $hasQueued ? array_filter(Recaller::queued(), $isUnlinked) : [];
+        $cookies = array_filter(Recaller::queued(), $isUnlinked);
         foreach (array_keys($cookies) as $name) {
             cookie()->unqueue($name);
         }
         return $cookies;
+    }
+
+    /** @param array<Device> $devices */
+    private function forgetOtherGuards(?Authenticatable $user, array $devices, bool $keepThisDevice): void
+    {
+        foreach (array_unique(array_column(array_column($devices, 'meta'), 'guards')) as $guards) {
+            foreach ((array) json_decode($guards, true) as $guard => $id) {
+                $other = new self("$guard");
+                // The same user under a guard with the same provider has the same remember token.
+                $sharesToken = $other->provider() === $this->provider() && "$id" === "{$user?->getAuthIdentifier()}";
+                if (!$sharesToken) {
+                    $other->forget($other->find("$id"), [], $keepThisDevice);
+                }
+            }
+        }
     }
 
     /** Whether `$token` equals `$old`, or forget() has made it from that. */

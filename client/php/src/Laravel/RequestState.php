@@ -8,6 +8,7 @@ use Cloakroom\Device;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\State;
 use Illuminate\Contracts\Auth\Authenticatable;
+use Symfony\Component\HttpFoundation\Response;
 
 /** @internal The store's per-request state, apart from the session attributes. */
 final class RequestState
@@ -18,6 +19,7 @@ final class RequestState
     /** The longest time for which the cookie is not extended. By default, the server extends a session as rarely. */
     private const MAX_COOKIE_LAG_SECONDS = 60;
     private const NO_FLASH = ['old' => [], 'new' => []];
+    private const CSRF_COOKIE = 'XSRF-TOKEN';
 
     /** Whether the response is complete, so that no more cookies can be set. */
     public bool $answered = false;
@@ -27,7 +29,7 @@ final class RequestState
     public bool $public = false;
     /** The new session id that getId() has returned for a login that is not saved yet. */
     public ?string $nextId = null;
-    /** The id of a login in this request that the application has not read. Renewing it would only part twins. */
+    /** The id of a login in this request, unless the application has read it. See IdChangeKind::None. */
     public ?string $loginId = null;
     /** @var array<string, mixed> the keys of guards whose login is not stored yet, with their previous values */
     public array $logins = [];
@@ -37,8 +39,9 @@ final class RequestState
     /** @var array<string, Device> the user's other devices before the login, by handle */
     private array $otherDevices = [];
     private int $cookieSent = 0;
+    /** Whether the response must send the cookie although its id is unchanged. */
     private bool $cookieDue = false;
-    private bool $retimed = false;
+    private bool $hasNewLifetime = false;
     private bool $hasOutdatedFields;
 
     /** @param string|null $received the id in the request's cookie */
@@ -67,7 +70,7 @@ final class RequestState
     public function rememberFor(int $seconds): void
     {
         $this->session->chooseLifetime($seconds);
-        $this->retimed = true;
+        $this->hasNewLifetime = true;
     }
 
     public function needsCookie(): bool
@@ -83,28 +86,91 @@ final class RequestState
     }
 
     /**
-     * Saves the session. The cookie's expiry is refreshed only occasionally, and only after a write has confirmed that
-     * no concurrent request replaced the session id. A cookie that needs a previous key is replaced at once.
+     * Whether the attributes contain an unsaved login. Restoring a user who was already logged out does not count.
+     *
+     * @param array<mixed> $attributes
+     */
+    public function hasNewLogin(array $attributes): bool
+    {
+        $user = $this->session->site->userOf($attributes);
+        if ($user === $this->session->endedUser) {
+            return false;
+        }
+        return $this->changedLogins($attributes) || ($user !== '' && $user !== $this->session->user);
+    }
+
+    /**
+     * @param array<mixed> $attributes
+     * @return array<string, mixed> the entries of `$logins` whose guard has another user now
+     */
+    public function changedLogins(array $attributes): array
+    {
+        $changed = static fn (mixed $old, string $key): bool => ($attributes[$key] ?? $old) != $old;
+        return array_filter($this->logins, $changed, ARRAY_FILTER_USE_BOTH);
+    }
+
+    /**
+     * Removes the session's user if the attributes no longer have one.
+     *
+     * @param array<mixed> $attributes
+     */
+    public function saveLogout(array $attributes): void
+    {
+        if ($this->session->user !== '' && $this->session->site->userOf($attributes) === '') {
+            $this->session->removeUser($this->data($attributes));
+        }
+    }
+
+    /**
+     * Saves the session, and decides whether the response sends its cookie again.
+     *
+     * Another request may have replaced the id since this one read it, and the old id must then not be sent: the rule
+     * "a late response keeps the newer cookie". So the cookie is extended only after a write has confirmed the id.
      *
      * @param array<mixed> $attributes
      */
     public function commit(array $attributes): void
     {
         $session = $this->session;
-        // Resend the cookie if the lifetime has grown, or it would expire before the session.
-        $this->cookieSent = $session->fitLifetime() ? 0 : $this->cookieSent;
-        $old = time() - $this->cookieSent > min($session->lifetime() / 20, self::MAX_COOKIE_LAG_SECONDS);
-        $isOutdated = !$this->cookieDue && request()->attributes->has(PreviousKeys::OUTDATED_COOKIE);
-        $due = !$this->answered && $session->state !== State::Superseded
-            && (($old && !$this->public) || $isOutdated || !$session->isStored());
-        $data = $this->data($attributes, $due);
-        if ($due && $isOutdated && "$this->cookieSent" === ($session->fields()[self::COOKIE_SENT] ?? null)) {
+        $lastsLonger = $session->fitLifetime();
+        if ($lastsLonger) {
+            // Send the cookie again, or it would expire before the session.
+            $this->cookieSent = 0;
+        }
+        $needsPreviousKey = !$this->cookieDue && request()->attributes->has(PreviousKeys::OUTDATED_COOKIE);
+        $sendsCookie = $this->shouldSendCookie($needsPreviousKey);
+        $data = $this->data($attributes, $sendsCookie);
+        $storedTime = $session->fields()[self::COOKIE_SENT] ?? null;
+        if ($sendsCookie && $needsPreviousKey && "$this->cookieSent" === $storedTime) {
             // The cookie was last sent in this very second. Without a change, no write would confirm the id.
             $data[self::COOKIE_SENT]--;
         }
         $session->commit($data);
-        $isConfirmed = $due && (!$session->concurrentWrites || $session->site->current($session->id, $session->user));
-        $this->cookieDue = $this->cookieDue || $this->retimed || $isConfirmed;
+        if ($sendsCookie) {
+            $this->confirmCookie();
+        }
+        if ($this->hasNewLifetime) {
+            $this->cookieDue = true;
+        }
+    }
+
+    /** Corrects the session's cookies in a response that has passed all middleware. */
+    public function afterResponse(Response $response, string $cookieName): void
+    {
+        $this->links?->checkEncrypted($response);
+        $headers = $response->headers;
+        foreach ($headers->getCookies() as $cookie) {
+            $name = $cookie->getName();
+            if (($name === $cookieName || $name === self::CSRF_COOKIE) && $this->session->leavesCookie()) {
+                // The rule "a late response keeps the newer cookie".
+                $headers->removeCookie($name, $cookie->getPath(), $cookie->getDomain());
+            } elseif ($name === $cookieName && !$cookie->isCleared()) {
+                $this->answered = true;
+                $seconds = $this->session->chosenLifetime();
+                $headers->setCookie($seconds ? $cookie->withExpires(time() + $seconds) : $cookie);
+                StartSession::keepFromSharedCaches($response);
+            }
+        }
     }
 
     /** Moves the session to the current key, as the driver `redis` does with each save. */
@@ -125,36 +191,31 @@ final class RequestState
      */
     public function changeId(array $attributes, array $logins, #[\SensitiveParameter] ?string $id, bool $reauth): void
     {
-        [$session, $login] = [$this->session, $this->session->login()];
         $data = $this->data($attributes, sendsCookie: true);
-        $user = $session->site->userOf($data);
+        $user = $this->session->site->userOf($data);
         $recaller = $this->links?->takeRecaller($logins, $attributes);
         if ($recaller !== null) {
-            $this->otherDevices = $recaller->secret === null ? $this->devicesBesideLogin($user) : [];
-            $this->links->logIn($recaller, $user, $data);
-        } elseif ($user !== $session->user || $user !== $session->site->userOf(array_diff_key($data, $logins))) {
-            // Setting the user's key counts as a login, even for the same user.
-            $this->otherDevices = $logins ? $this->devicesBesideLogin($user) : [];
-            $this->links()->beforeLogin();
-            $login->logIn($user, $data, $id ?? $login->derivedId($user) ?? $session->makeId($user));
-            $this->links->afterLogin();
-            $this->loginId = $id === null ? $session->id : null;
-        } elseif ($logins || $reauth) {
-            if ($logins) {
-                $login->prepareAnonymousLogin();
-            }
-            $login->reauth($data, $id ?? $login->derivedId($user, $reauth) ?? $session->makeId($user));
-            $this->loginId = $id === null ? $session->id : null;
-        } elseif ($session->id !== $this->loginId) {
-            $session->renewal()->renew($data, $id ?? $session->makeId($user));
+            $this->logInAutomatically($recaller, $user, $data);
+            return;
         }
+        match ($this->classifyIdChange($user, $data, $logins, $reauth)) {
+            IdChangeKind::Login => $this->logIn($user, $data, $logins, $id),
+            IdChangeKind::Reauth => $this->reauth($user, $data, $logins, $id, $reauth),
+            IdChangeKind::Renewal => $this->session->renewal()->renew($data, $id ?? $this->session->makeId($user)),
+            IdChangeKind::None => null,
+        };
     }
 
     /** Keeps a device that the session limit has evicted from logging in again with a cookie that has no secret. */
     public function forgetEvicted(Authenticatable $user): void
     {
-        [$before, $this->otherDevices, $session] = [$this->otherDevices, [], $this->session];
-        $now = $before ? $session->site->users()->devices($session->user, null) : [];
+        $before = $this->otherDevices;
+        $this->otherDevices = [];
+        if (!$before) {
+            return;
+        }
+        $session = $this->session;
+        $now = $session->site->users()->devices($session->user);
         $notEvicted = [...array_column($now, 'handle'), ...$session->login()->forgotten];
         $evicted = array_diff_key($before, array_flip($notEvicted));
         if ($evicted) {
@@ -171,17 +232,116 @@ final class RequestState
         if (($attributes['_flash'] ?? null) == self::NO_FLASH) {
             unset($attributes['_flash']);
         }
-        $this->cookieSent = $sendsCookie ? time() : $this->cookieSent;
+        if ($sendsCookie) {
+            $this->cookieSent = time();
+        }
         return [self::COOKIE_SENT => $this->cookieSent] + $attributes;
     }
 
-    /** @return array<string, Device> the user's other devices by handle, if one may have a "remember me" cookie */
-    private function devicesBesideLogin(string $user): array
+    /** A cookie is extended only now and then, and never by a public response. One with an old key is sent at once. */
+    private function shouldSendCookie(bool $needsPreviousKey): bool
     {
         $session = $this->session;
-        $mayReturn = $user !== '' && ($this->rememberMe->hasOtherGuards() || $this->rememberMe->find($user));
-        $ownId = $user === $session->user ? $session->id : null;
-        $devices = $mayReturn ? $session->site->users()->devices($user, $ownId) : [];
+        if ($this->answered || $session->state === State::Superseded) {
+            return false;
+        }
+        $isOld = time() - $this->cookieSent > min($session->lifetime() / 20, self::MAX_COOKIE_LAG_SECONDS);
+        return ($isOld && !$this->public) || $needsPreviousKey || !$session->isStored();
+    }
+
+    /** Lets the response send the cookie, unless a concurrent write turns out to have replaced the id. */
+    private function confirmCookie(): void
+    {
+        $session = $this->session;
+        if ($session->concurrentWrites > 0) {
+            $latest = $session->site->current($session->id, $session->user);
+            if ($latest === null) {
+                return;
+            }
+        }
+        $this->cookieDue = true;
+    }
+
+    /**
+     * @param array<mixed> $data
+     * @param array<string, mixed> $logins
+     */
+    private function classifyIdChange(string $user, array $data, array $logins, bool $reauth): IdChangeKind
+    {
+        $session = $this->session;
+        // Setting the owner's key counts as a login, even for the same user.
+        if ($user !== $session->user || $user !== $session->site->userOf(array_diff_key($data, $logins))) {
+            return IdChangeKind::Login;
+        }
+        if ($logins || $reauth) {
+            return IdChangeKind::Reauth;
+        }
+        return $session->id === $this->loginId ? IdChangeKind::None : IdChangeKind::Renewal;
+    }
+
+    /** @param array<mixed> $data */
+    private function logInAutomatically(Recaller $recaller, string $user, array $data): void
+    {
+        $this->otherDevices = [];
+        if ($recaller->secret === null) {
+            $this->otherDevices = $this->devicesBesideLogin($user);
+        }
+        $this->links->logIn($recaller, $user, $data);
+    }
+
+    /**
+     * @param array<mixed> $data
+     * @param array<string, mixed> $logins
+     */
+    private function logIn(string $user, array $data, array $logins, #[\SensitiveParameter] ?string $id): void
+    {
+        $session = $this->session;
+        $this->otherDevices = [];
+        if ($logins) {
+            $this->otherDevices = $this->devicesBesideLogin($user);
+        }
+        $this->links()->beforeLogin();
+        $newId = $id ?? $session->login()->derivedId($user) ?? $session->makeId($user);
+        $session->login()->logIn($user, $data, $newId);
+        $this->links->afterLogin();
+        $this->loginId = $id === null ? $session->id : null;
+    }
+
+    /**
+     * @param array<mixed> $data
+     * @param array<string, mixed> $logins
+     * @param bool $isReauth whether the application has called reauth()
+     */
+    private function reauth(
+        string $user,
+        array $data,
+        array $logins,
+        #[\SensitiveParameter] ?string $id,
+        bool $isReauth,
+    ): void {
+        $session = $this->session;
+        if ($logins) {
+            $session->login()->prepareAnonymousLogin();
+        }
+        $newId = $id ?? $session->login()->derivedId($user, $isReauth) ?? $session->makeId($user);
+        $session->login()->reauth($data, $newId);
+        $this->loginId = $id === null ? $session->id : null;
+    }
+
+    /** @return array<string, Device> the user's other devices by handle, if one may have a remember cookie */
+    private function devicesBesideLogin(string $user): array
+    {
+        if ($user === '') {
+            return [];
+        }
+        if (!$this->rememberMe->hasOtherGuards()) {
+            $rememberedUser = $this->rememberMe->find($user);
+            if ($rememberedUser === null) {
+                return [];
+            }
+        }
+        $ownId = $user === $this->session->user ? $this->session->id : null;
+        $devices = $this->session->site->users()->devices($user, $ownId);
         return array_column(array_filter($devices, static fn (Device $each) => !$each->current), null, 'handle');
     }
 }

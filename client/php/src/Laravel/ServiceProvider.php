@@ -48,12 +48,20 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         );
         $events->listen(
             Login::class,
-            // A guard fires Login even if the store has cancelled it. Returning false stops the remaining listeners.
-            static fn (Login $event) => $event->user ? $store()?->afterLogin($event, $event->guard === $guard) : false,
+            static function (Login $event) use ($store, $guard): ?bool {
+                if (!$event->user) {
+                    // A guard fires Login even if the store has cancelled it. False stops the remaining listeners.
+                    return false;
+                }
+                $store()?->afterLogin($event, isOwner: $event->guard === $guard);
+                return null;
+            },
         );
         $events->listen(
             [Logout::class, CurrentDeviceLogout::class],
-            static fn (Logout|CurrentDeviceLogout $event) => $store()?->requestState()?->links()->afterLogout($event->guard),
+            static function (Logout|CurrentDeviceLogout $event) use ($store): void {
+                $store()?->requestState()?->links()->afterLogout($event->guard);
+            },
         );
         $events->listen(
             [Attempting::class, Validated::class, PasswordReset::class],
@@ -69,9 +77,14 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
     {
         if ($event instanceof PasswordReset) {
             RequestStart::beginLogin(hrtime(true));
-        } elseif ($event->guard === $guard && $event instanceof Attempting) {
+            return;
+        }
+        if ($event->guard !== $guard) {
+            return;
+        }
+        if ($event instanceof Attempting) {
             $this->attemptBegan = hrtime(true);
-        } elseif ($event->guard === $guard) {
+        } else {
             RequestStart::beginLogin($this->attemptBegan);
         }
     }

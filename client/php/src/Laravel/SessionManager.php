@@ -32,7 +32,6 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $options = $config['cloakroom'] ?? [];
         // Also accept `takeover`, which was this option's name in version 0.3.0.
         $takeOver = $options['take_over'] ?? $options['takeover'] ?? null;
-        $encrypted = $config['encrypt'] ?? false;
         $json = $this->usesJson();
         $rememberMe = new RememberMe($this->guard);
         // Jobs and console commands have a fake request, with no cookies and no real address.
@@ -50,11 +49,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
             $log,
             (int) ($options['grace'] ?? 30),
             $takeOver === null ? null : $this->oldKeys($takeOver, $store, $namespace, $log),
-            new Codec(
-                $encrypted ? $this->container['encrypter']->encryptString(...) : null,
-                $encrypted ? fn (string $text): ?string => $this->decrypt($text, false) : null,
-                $json ? [ViewErrorBag::class, MessageBag::class] : null,
-            ),
+            $this->codec($config, $json),
             Store::HOUSEKEEPING,
             ($options['record_addresses'] ?? false) ? $address : null,
         );
@@ -76,6 +71,17 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         );
     }
 
+    /** @param array<mixed> $config the configuration `session` */
+    private function codec(array $config, bool $json): Codec
+    {
+        $classes = $json ? [ViewErrorBag::class, MessageBag::class] : null;
+        if (empty($config['encrypt'])) {
+            return new Codec(classes: $classes);
+        }
+        $decrypt = fn (string $text): ?string => $this->decrypt($text, unserialize: false);
+        return new Codec($this->container['encrypter']->encryptString(...), $decrypt, $classes);
+    }
+
     /** @param array<mixed> $data */
     private function userOfGuard(array $data): mixed
     {
@@ -94,20 +100,39 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $prefix .= $cache->getPrefix();
         $takeover = new Takeover((int) $options['since'], (bool) ($options['keep'] ?? false), $prefix);
         $connection = $this->connection($this->config['session.connection']);
-        return new OldKeys($takeover, $connection, function (string $value) use ($redis): ?array {
-            // Undo up to three layers of serialization: the Redis client's, the cache's and the session's. Newer
-            // Laravel caches omit their layer if the client serializes.
-            $text = $redis instanceof \Redis ? $redis->_unpack($value) : $value;
-            $text = is_string($text) && str_starts_with($text, 's:') ? @unserialize($text) : $text;
-            $text = is_string($text) && $this->config['session.encrypt'] ? $this->decrypt($text, true) : $text;
-            if (!is_string($text)) {
-                return null;
-            }
-            $json = $this->usesJson();
-            $data = $json ? json_decode($text, true) : @unserialize($text);
-            // Drop form validation errors from a JSON session, because JSON cannot restore their object.
-            return is_array($data) ? array_diff_key($data, ['_previous' => 0] + ($json ? ['errors' => 0] : [])) : null;
-        }, $store, $namespace, $log);
+        $decode = fn (string $value): ?array => $this->decodeOldKey($redis, $value);
+        return new OldKeys($takeover, $connection, $decode, $store, $namespace, $log);
+    }
+
+    /**
+     * Undoes up to three layers of serialization: the Redis client's, the cache's and the session's. Newer Laravel
+     * caches omit their layer if the client serializes.
+     *
+     * @return array<mixed>|null
+     */
+    private function decodeOldKey(object $redis, string $value): ?array
+    {
+        $text = $redis instanceof \Redis ? $redis->_unpack($value) : $value;
+        if (is_string($text) && str_starts_with($text, 's:')) {
+            $text = @unserialize($text);
+        }
+        if (is_string($text) && $this->config['session.encrypt']) {
+            $text = $this->decrypt($text, unserialize: true);
+        }
+        if (!is_string($text)) {
+            return null;
+        }
+        $json = $this->usesJson();
+        $data = $json ? json_decode($text, true) : @unserialize($text);
+        if (!is_array($data)) {
+            return null;
+        }
+        unset($data['_previous']);
+        if ($json) {
+            // JSON cannot restore the object of form validation errors.
+            unset($data['errors']);
+        }
+        return $data;
     }
 
     /** Whether sessions are serialized as JSON. Laravel 8 ignores `session.serialization`. */

@@ -12,7 +12,7 @@ use Symfony\Component\HttpFoundation\Response;
 /** @internal Saves the session before setting the cookie, unlike Laravel, because the save decides if one is needed. */
 final class StartSession extends \Illuminate\Session\Middleware\StartSession
 {
-    /** Makes a response private, because a shared cache would give its session cookie to everybody. */
+    /** Makes a response private, by the rule "shared caches get no cookie". */
     public static function keepFromSharedCaches(Response $response): void
     {
         if (self::isPublic($response)) {
@@ -30,7 +30,10 @@ final class StartSession extends \Illuminate\Session\Middleware\StartSession
                 $response = parent::handleStatefulRequest($request, $session, $next);
             } catch (\Throwable $e) {
                 // If the session id has changed, render the error page here so that it carries the new cookie.
-                $errors = $session->needsCookie() ? app(ExceptionHandler::class) : throw $e;
+                if (!$session->needsCookie()) {
+                    throw $e;
+                }
+                $errors = app(ExceptionHandler::class);
                 $errors->report($e);
                 $response = $errors->render($request, $e);
             }
@@ -53,7 +56,10 @@ final class StartSession extends \Illuminate\Session\Middleware\StartSession
     {
         if (!$session instanceof Store) {
             parent::addCookieToResponse($response, $session);
-        } elseif ($state = $session->requestState()) {
+            return;
+        }
+        $state = $session->requestState();
+        if ($state !== null) {
             $state->public = self::isPublic($response);
         }
     }

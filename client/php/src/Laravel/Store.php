@@ -22,6 +22,9 @@ use Symfony\Component\HttpFoundation\Response;
  * The object that `session()` and `$request->session()` return with the driver `cloakroom`.
  *
  * A long-lived worker keeps this object. Until a request starts it, it only holds attributes in memory.
+ *
+ * A guard logs in by calling put() with its key and then migrate(), and fires the event that calls afterLogin(). Each
+ * way to a new id leads to changeId(). Everything else is stored by save().
  */
 final class Store extends \Illuminate\Session\Store
 {
@@ -29,7 +32,6 @@ final class Store extends \Illuminate\Session\Store
 
     /** @internal */
     public const HOUSEKEEPING = ['_token', '_flash', '_previous', RequestState::COOKIE_SENT];
-    private const CSRF_COOKIE = 'XSRF-TOKEN';
 
     private ?RequestState $state = null;
     /** The request that owns the attributes, when the session is used outside the middleware. */
@@ -82,13 +84,22 @@ final class Store extends \Illuminate\Session\Store
             // Drop unchanged attributes: the middleware reloads those that still exist.
             $this->attributes = array_diff_key($this->attributes, $this->unchanged());
         }
-        [$this->id, $this->state, $this->owner, $this->serving] = [$id, null, null, true];
+        $this->id = $id;
+        $this->state = null;
+        $this->owner = null;
+        $this->serving = true;
         $this->received = $id === $this->madeId ? null : $id;
         try {
             return $middleware();
         } finally {
-            [$this->owner, $this->serving, $this->received] = [\WeakReference::create(request()), false, null];
-            $this->state ? $this->state->answered = true : $this->detach();
+            $this->owner = \WeakReference::create(request());
+            $this->serving = false;
+            $this->received = null;
+            if ($this->state === null) {
+                $this->detach();
+            } else {
+                $this->state->answered = true;
+            }
         }
     }
 
@@ -112,21 +123,8 @@ final class Store extends \Illuminate\Session\Store
     /** @internal Runs when the response has passed all middleware, which may be the application's own. */
     public function afterResponse(Request $request, Response $response): void
     {
-        if ($this->serving || $this->state === null || $this->owner?->get() !== $request) {
-            return;
-        }
-        [$session, $headers] = [$this->state->session, $response->headers];
-        $this->state->links?->checkEncrypted($response);
-        foreach ($headers->getCookies() as $cookie) {
-            $name = $cookie->getName();
-            if (($name === $this->name || $name === self::CSRF_COOKIE) && $session->leavesCookie()) {
-                $headers->removeCookie($name, $cookie->getPath(), $cookie->getDomain());
-            } elseif ($name === $this->name && !$cookie->isCleared()) {
-                $this->state->answered = true;
-                $seconds = $session->chosenLifetime();
-                $headers->setCookie($seconds ? $cookie->withExpires(time() + $seconds) : $cookie);
-                StartSession::keepFromSharedCaches($response);
-            }
+        if (!$this->serving && $this->owner?->get() === $request) {
+            $this->state?->afterResponse($response, $this->name);
         }
     }
 
@@ -137,10 +135,11 @@ final class Store extends \Illuminate\Session\Store
         if ($state === null) {
             return;
         }
-        if ($state->logins && $isOwner) {
-            $state->session->login()->allow();
-        }
         if ($state->logins) {
+            // migrate() has left this login unsaved, because the request's earlier login has ended.
+            if ($isOwner) {
+                $state->session->login()->allow();
+            }
             $this->changeId($state);
         }
         if ($isOwner) {
@@ -168,23 +167,26 @@ final class Store extends \Illuminate\Session\Store
         $session = $this->state->session;
         $cookieIsDead = !$session->isStored() && $session->cookieId === request()->cookies->get($this->name);
         if ($cookieIsDead && $this->rememberMe->hasUnlinked()) {
-            if (in_array($this->whyEnded()?->reason, ['revoked', 'blocked', 'cap'], true)) {
+            // An unlinked cookie would log this device in again, although it was ended on purpose.
+            $reason = $this->whyEnded()?->reason;
+            if (in_array($reason, ['revoked', 'blocked', 'cap'], true)) {
                 $this->rememberMe->forgetThisDevice();
             }
         }
-        return $this->started = true;
+        $this->started = true;
+        return true;
     }
 
     public function getId(): string
     {
         $this->expose();
         $state = $this->state;
-        if ($state?->answered !== false || $this->id !== $state->session->id) {
+        if ($state === null || $state->answered || $this->id !== $state->session->id) {
             return $this->id;
         }
         $state->loginId = null;
         // Return the pending login's id, because a middleware may build the cookie before saving the session.
-        if ($this->hasNewLogin($state)) {
+        if ($state->hasNewLogin($this->attributes)) {
             $state->nextId ??= $state->session->makeId($this->site->userOf($this->attributes));
         }
         return $state->nextId ?? $this->id;
@@ -212,13 +214,12 @@ final class Store extends \Illuminate\Session\Store
         if ($state === null && app()->bound('request')) {
             $this->owner = \WeakReference::create(request());
         }
-        foreach (is_string($key) ? [$key => $value] : (is_array($key) ? $key : []) as $name => $user) {
-            if ($state && $user !== null && preg_match('/^login_.+_[0-9a-f]{40}$/D', "$name")) {
-                // A worker that lacks the session's key finds no user in it. Its "remember me" cookie must still work.
-                if ($this->site->userOf($state->session->data()) !== '') {
-                    $this->saveLogout($state);
+        $values = is_string($key) ? [$key => $value] : $key;
+        if ($state !== null && is_array($values)) {
+            foreach ($values as $name => $user) {
+                if ($user !== null && preg_match('/^login_.+_[0-9a-f]{40}$/D', "$name")) {
+                    $this->beforeGuardLogin($state, $name);
                 }
-                $state->logins += [$name => $this->attributes[$name] ?? null];
             }
         }
         parent::put($key, $value);
@@ -227,11 +228,21 @@ final class Store extends \Illuminate\Session\Store
     /** Increments a value. For a top-level integer this is atomic, so no concurrent increment is lost. */
     public function increment($key, $amount = 1): mixed
     {
-        $plain = is_string($key) && !str_contains($key, '.') && is_int($amount)
+        $isPlain = is_string($key) && !str_contains($key, '.') && is_int($amount)
             && !request()->attributes->get('precognitive');
-        $session = $plain ? $this->requestState()?->session : null;
-        $sum = $session ? Counter::add($session, $key, $this->get($key), $amount) : null;
-        return $sum === null ? parent::increment($key, $amount) : $this->attributes[$key] = $sum;
+        if (!$isPlain) {
+            return parent::increment($key, $amount);
+        }
+        $session = $this->requestState()?->session;
+        if ($session === null) {
+            return parent::increment($key, $amount);
+        }
+        $sum = Counter::add($session, $key, $this->get($key), $amount);
+        if ($sum === null) {
+            return parent::increment($key, $amount);
+        }
+        $this->attributes[$key] = $sum;
+        return $sum;
     }
 
     public function save(): void
@@ -245,8 +256,9 @@ final class Store extends \Illuminate\Session\Store
         }
         $recallers = $this->rememberMe->takeQueued();
         $this->ageFlashData();
-        $this->saveLogout($state);
-        if ($this->current()->isStored()) {
+        $state->saveLogout($this->attributes);
+        $session = $this->current();
+        if ($session->isStored()) {
             $state->commit($this->attributes);
         } elseif ($state->isWorthStoring($this->attributes)) {
             $this->unanswered()->commit($this->attributes);
@@ -265,58 +277,77 @@ final class Store extends \Illuminate\Session\Store
         if ($state === null) {
             return parent::migrate($destroy && $this->id !== $this->madeId);
         }
-        if ($destroy && !$this->attributes) {
-            $state->session->logOut();
-            [$this->id, $state->exposed, $state->logins, $state->nextId] = [$state->session->id, false, [], null];
-        } elseif (!$this->attributes && ($state->answered || !($this->serving || $this->started))) {
+        if ($this->attributes) {
+            return $this->logInOrRenew($state);
+        }
+        if ($destroy) {
+            // This is invalidate(), which has flushed the attributes.
+            $this->logOut($state);
+            return true;
+        }
+        $isBetweenRequests = $state->answered || (!$this->serving && !$this->started);
+        if ($isBetweenRequests) {
             // Long-lived workers call flush() and regenerate() between requests.
             $this->detach();
-        } elseif ($state->logins && $state->session->login()->hasEnded()) {
-            // Leave the login to afterLogin(). Only the guard's Login event shows that the user authenticated again,
-            // rather than being copied from the ended session.
-            return false;
-        } else {
-            $logins = array_intersect_key($this->attributes, $this->changedLogins($state));
-            try {
-                return $this->changeId($state);
-            } catch (StoreException $e) {
-                return $state->links?->cancelLogin($logins, $e) ? false : throw $e;
-            }
+            return true;
         }
-        return true;
+        return $this->logInOrRenew($state);
     }
 
     protected function generateSessionId(): string
     {
-        return $this->madeId = Ids::make();
+        $this->madeId = Ids::make();
+        return $this->madeId;
     }
 
     /** @return array<mixed> */
     protected function readFromHandler(): array
     {
         if ($this->id === $this->state?->session->id) {
-            $unchanged = $this->unchanged();
-            $this->state->session->reopen();
-            $removed = array_diff_key($unchanged, $this->state->session->fields());
-            $hasEnded = $this->state->session->state === State::Ended;
-            $this->attributes = $hasEnded ? [] : array_diff_key($this->attributes, $removed);
-            return $this->state->attributes();
+            return $this->readAgain($this->state);
         }
-        $first = $this->serving ? $this->state?->session->firstLogin ?? $this->state?->session : null;
-        $start = $first->start ?? RequestStart::current(RequestStart::ofProcess());
-        $session = new Session($this->site, $this->id === $this->madeId ? null : $this->id, $first, $start);
-        if ($session->cookieId === null) {
+        $earlier = $this->serving ? $this->state?->session : null;
+        $firstLogin = $earlier->firstLogin ?? $earlier;
+        $start = $firstLogin->start ?? RequestStart::current(RequestStart::ofProcess());
+        $cookieId = $this->id === $this->madeId ? null : $this->id;
+        $session = new Session($this->site, $cookieId, $firstLogin, $start);
+        if ($cookieId === null) {
             $session->id = $this->id;
-        } elseif (!$session->open($this->id, $this->site->from())) {
-            $isRevoked = !Migration::run($session, $this->id);
-            if ($isRevoked && $this->id === $this->received) {
-                $this->rememberMe->forgetThisDevice();
-            }
+        } else {
+            $this->openOrMigrate($session);
         }
         $this->state = new RequestState($session, $this->received, $this->rememberMe);
-        [$this->id, $this->madeId] = [$session->id, null];
+        $this->id = $session->id;
+        $this->madeId = null;
         $this->owner = $this->serving ? null : \WeakReference::create(request());
         return $this->state->attributes();
+    }
+
+    private function openOrMigrate(Session $session): void
+    {
+        $exists = $session->open($this->id, $this->site->from());
+        if ($exists) {
+            return;
+        }
+        $isRevoked = !Migration::run($session, $this->id);
+        if ($isRevoked && $this->id === $this->received) {
+            $this->rememberMe->forgetThisDevice();
+        }
+    }
+
+    /**
+     * Reads the request's session once more, and drops the attributes that another request has removed.
+     *
+     * @return array<mixed>
+     */
+    private function readAgain(RequestState $state): array
+    {
+        $unchanged = $this->unchanged();
+        $state->session->reopen();
+        $removed = array_diff_key($unchanged, $state->session->fields());
+        $hasEnded = $state->session->state === State::Ended;
+        $this->attributes = $hasEnded ? [] : array_diff_key($this->attributes, $removed);
+        return $state->attributes();
     }
 
     /** @return array<string> the stored fields whose attributes this request has not changed */
@@ -327,32 +358,78 @@ final class Store extends \Illuminate\Session\Store
         return array_intersect_assoc($fields, $own);
     }
 
-    /** Saves a login or renewal under a new session id. A failed login is removed from the session attributes. */
-    private function changeId(RequestState $state, #[\SensitiveParameter] ?string $id = null, bool $reauth = false): bool
+    /** Records that a guard is about to set its key. A logout that came before it is saved first. */
+    private function beforeGuardLogin(RequestState $state, string $key): void
     {
-        [$session, $logins, $state->logins, $state->nextId] = [$state->session, $state->logins, [], null];
-        [$old, $user] = [$session->id, $this->site->userOf($this->attributes)];
+        // A worker that lacks the encryption key finds no user in the session. That is no logout, and the remember
+        // cookie must still work.
+        if ($this->site->userOf($state->session->data()) !== '') {
+            $state->saveLogout($this->attributes);
+        }
+        $state->logins += [$key => $this->attributes[$key] ?? null];
+    }
+
+    private function logInOrRenew(RequestState $state): bool
+    {
+        if ($state->logins) {
+            $hasEnded = $state->session->login()->hasEnded();
+            if ($hasEnded) {
+                // Leave the login to afterLogin(). Only the guard's Login event shows that the user authenticated
+                // again, rather than being copied from the ended session.
+                return false;
+            }
+        }
+        $logins = array_intersect_key($this->attributes, $state->changedLogins($this->attributes));
         try {
-            $this->saveLogout($this->unanswered());
+            return $this->changeId($state);
+        } catch (StoreException $e) {
+            $isCancelled = $state->links?->cancelLogin($logins, $e);
+            if (!$isCancelled) {
+                throw $e;
+            }
+            return false;
+        }
+    }
+
+    private function logOut(RequestState $state): void
+    {
+        $state->session->logOut();
+        $this->id = $state->session->id;
+        $state->exposed = false;
+        $state->logins = [];
+        $state->nextId = null;
+    }
+
+    /**
+     * Saves a login or renewal under a new session id. A login that fails, or whose replies are lost, throws. It is
+     * removed from the attributes, so that the final save does not store it under the old id.
+     */
+    private function changeId(
+        RequestState $state,
+        #[\SensitiveParameter] ?string $id = null,
+        bool $reauth = false,
+    ): bool {
+        $session = $state->session;
+        $logins = $state->logins;
+        $state->logins = [];
+        $state->nextId = null;
+        $oldId = $session->id;
+        $user = $this->site->userOf($this->attributes);
+        try {
+            $this->unanswered()->saveLogout($this->attributes);
             $state->changeId($this->attributes, $logins, $id, $reauth);
         } catch (\Throwable $e) {
-            if ($session->id === $old || $session->user !== $user) {
-                $previous = array_filter($logins, static fn (mixed $user): bool => $user !== null);
-                $previous += array_diff_key($this->attributes, $logins);
-                $this->attributes = $this->site->onlyOf($session->user, $previous);
+            $isStored = $session->id !== $oldId && $session->user === $user;
+            if (!$isStored) {
+                $restored = array_filter($logins, static fn (mixed $user): bool => $user !== null);
+                $restored += array_diff_key($this->attributes, $logins);
+                $this->attributes = $this->site->onlyOf($session->user, $restored);
             }
             throw $e;
         } finally {
             $this->id = $session->id;
         }
-        return $this->id !== $old || $this->id === $state->loginId;
-    }
-
-    private function saveLogout(RequestState $state): void
-    {
-        if ($state->session->user !== '' && $this->site->userOf($this->attributes) === '') {
-            $state->session->removeUser($state->data($this->attributes));
-        }
+        return $this->id !== $oldId || $this->id === $state->loginId;
     }
 
     private function isOfEarlierRequest(): bool
@@ -362,21 +439,28 @@ final class Store extends \Illuminate\Session\Store
 
     private function detach(): void
     {
-        [$this->state, $this->owner, $this->attributes, $this->started] = [null, null, [], false];
+        $this->state = null;
+        $this->owner = null;
+        $this->attributes = [];
+        $this->started = false;
         $this->id = $this->generateSessionId();
     }
 
+    /** Returns the request's state, and throws unless its response can still set a cookie. */
     private function unanswered(): RequestState
     {
-        return $this->requestState()?->answered === false
-            ? $this->state
-            : throw new StoreException('NOCOOKIE the session is not started, or its response is complete');
+        $state = $this->requestState();
+        if ($state === null || $state->answered) {
+            throw new StoreException('NOCOOKIE the session is not started, or its response is complete');
+        }
+        return $state;
     }
 
     private function expose(): void
     {
-        if ($this->requestState()?->answered === false) {
-            $this->state->exposed = true;
+        $state = $this->requestState();
+        if ($state !== null && !$state->answered) {
+            $state->exposed = true;
         }
     }
 
@@ -387,26 +471,11 @@ final class Store extends \Illuminate\Session\Store
         if ($state === null) {
             return new Session($this->site);
         }
-        $state->logins = $this->changedLogins($state);
-        if ($state->nextId !== null || $this->hasNewLogin($state)) {
+        $state->logins = $state->changedLogins($this->attributes);
+        if ($state->nextId !== null || $state->hasNewLogin($this->attributes)) {
             $this->changeId($state, $state->nextId);
         }
         return $state->session;
-    }
-
-    /** Whether the attributes contain an unsaved login. Restoring a user who was already logged out does not count. */
-    private function hasNewLogin(RequestState $state): bool
-    {
-        $user = $this->site->userOf($this->attributes);
-        return $user !== $state->session->endedUser
-            && ($this->changedLogins($state) || !in_array($user, ['', $state->session->user], true));
-    }
-
-    /** @return array<string, mixed> */
-    private function changedLogins(RequestState $state): array
-    {
-        $changed = fn (mixed $old, string $key): bool => ($this->attributes[$key] ?? $old) != $old;
-        return array_filter($state->logins, $changed, ARRAY_FILTER_USE_BOTH);
     }
 
     private function loaded(): ?Session
@@ -416,8 +485,12 @@ final class Store extends \Illuminate\Session\Store
 
     private function beforeRevoking(string $user): void
     {
-        $devices = $this->rememberMe->hasOtherGuards() ? $this->devices($user) : [];
-        $this->rememberMe->forget($this->rememberMe->find($user), $devices, $this->state?->session->user === $user);
+        $devices = [];
+        if ($this->rememberMe->hasOtherGuards()) {
+            $devices = $this->devices($user);
+        }
+        $rememberedUser = $this->rememberMe->find($user);
+        $this->rememberMe->forget($rememberedUser, $devices, keepThisDevice: $this->state?->session->user === $user);
     }
 
     private function sessionKeys(): SessionKeys
