@@ -41,7 +41,9 @@ require_once __DIR__ . '/Native/RequestState.php';
 require_once __DIR__ . '/Symfony/Bags.php';
 require_once __DIR__ . '/Symfony/HandlerBase.php';
 // RequestStart may already have been loaded by the prepend.php of another copy of this package.
-\class_exists(RequestStart::class, false) || require __DIR__ . '/Internal/RequestStart.php';
+if (!\class_exists(RequestStart::class, autoload: false)) {
+    require __DIR__ . '/Internal/RequestStart.php';
+}
 
 /**
  * Keeps `$_SESSION` in Cloakroom: `session_set_save_handler(new SessionHandler($redis, 'shop'))`.
@@ -138,20 +140,22 @@ final class SessionHandler extends HandlerBase implements
     public function reauth(): void
     {
         $this->beforeDeviceCall?->__invoke();
-        $this->opened()->reauth();
+        $this->opened()->idChange()->reauth();
     }
 
     /** Atomically adds to the integer `$_SESSION[$key]`, or to Symfony's attribute of that name. */
     public function increment(string $key, int $amount = 1): int
     {
-        [$state, $field] = [$this->opened(), $key];
+        $state = $this->opened();
+        $field = $key;
         $values = &$_SESSION;
         if (isset($values[Bags::ATTRIBUTES]) && !isset($values[$key])) {
             $values = &$values[Bags::ATTRIBUTES];
             $field = Bags::ATTRIBUTES . "/$key";
         }
         $sum = $state->increment($field, $values[$key] ?? null, $amount);
-        return $values[$key] = $sum ?? ($values[$key] ?? 0) + $amount;
+        $values[$key] = $sum ?? ($values[$key] ?? 0) + $amount;
+        return $values[$key];
     }
 
     /** @internal */
@@ -172,12 +176,16 @@ final class SessionHandler extends HandlerBase implements
     // phpcs:ignore PSR1.Methods.CamelCapsMethodName
     public function create_sid(): string
     {
-        [$caller, $state] = [Caller::find(), $this->request->state];
-        return match (true) {
-            $caller->regenerates() && $state => $state->idChange()->makeId(),
-            $caller->starts() => $state?->id() ?? Ids::make(),
-            default => $this->request->createdId = Ids::make(),
-        };
+        $caller = Caller::find();
+        $state = $this->request->state;
+        if ($caller->regenerates() && $state !== null) {
+            return $state->idChange()->makeId();
+        }
+        if ($caller->starts()) {
+            return $state?->id() ?? Ids::make();
+        }
+        $this->request->createdId = Ids::make();
+        return $this->request->createdId;
     }
 
     public function validateId(#[\SensitiveParameter] mixed $id): bool
@@ -185,9 +193,13 @@ final class SessionHandler extends HandlerBase implements
         if ($id !== $this->request->givenId) {
             $caller = Caller::find();
             // Outside of session_start(), PHP calls validateId() only to check a new id for collisions.
-            return !$caller->regenerates() && $caller !== Caller::CreateId && $this->byId()->exists($id);
+            if ($caller->regenerates() || $caller === Caller::CreateId) {
+                return false;
+            }
+            return $this->byId()->exists($id);
         }
-        $state = $this->request->state = $this->request->find($id);
+        $state = $this->request->find($id);
+        $this->request->state = $state;
         // Defer errors to read(), because PHP would respond to an exception here by sending a new cookie.
         return $state->failure !== null || $state->id() === $id || $state->hasOldKey;
     }
@@ -211,11 +223,11 @@ final class SessionHandler extends HandlerBase implements
 
     public function write(#[\SensitiveParameter] mixed $id, mixed $data): bool
     {
-        [$state, $caller] = [$this->request->state, $this->callerFor($id)];
+        $caller = $this->callerFor($id);
         if ($caller === Caller::Application) {
             $this->byId()->write($id, $data);
         } elseif ($caller->regenerates()) {
-            $state->leaveId(delete: false);
+            $this->request->state->idChange()->leaveId(delete: false);
         } else {
             $this->finish($caller);
         }
@@ -241,9 +253,9 @@ final class SessionHandler extends HandlerBase implements
             }
             $this->site->destroy($id);
         } elseif (Caller::find()->regenerates()) {
-            $state->leaveId(delete: true);
+            $state->idChange()->leaveId(delete: true);
         } else {
-            $state->destroy();
+            $state->logOut();
         }
         return true;
     }
@@ -277,7 +289,14 @@ final class SessionHandler extends HandlerBase implements
         $request = $this->request;
         $madeByPhp = $id !== $request->givenId;
         $request->givenId = null;
-        $state = $request->state ??= $madeByPhp ? $request->newState(null) : $request->find($id);
+        if ($request->state === null) {
+            if ($madeByPhp) {
+                $request->state = $request->newState();
+            } else {
+                $request->state = $request->find($id);
+            }
+        }
+        $state = $request->state;
         if ($madeByPhp && !$state->session->isStored()) {
             $state->session->id = $id;
             if (ini_get('redis.session.locking_enabled')) {
@@ -310,11 +329,15 @@ final class SessionHandler extends HandlerBase implements
     private function finish(Caller $caller): void
     {
         $state = $this->request->state;
-        if ($state->open || ($state->snapshotAtShutdown !== null && $state->snapshot() !== $state->snapshotAtShutdown)) {
-            $this->save($caller === Caller::Shutdown);
-            $state->open = $caller === Caller::Shutdown;
-            $state->snapshotAtShutdown = $state->open ? $state->snapshot() : null;
+        $hasChanges = $state->open
+            || ($state->snapshotAtShutdown !== null && $state->snapshot() !== $state->snapshotAtShutdown);
+        if (!$hasChanges) {
+            return;
         }
+        $atShutdown = $caller === Caller::Shutdown;
+        $this->save($atShutdown);
+        $state->open = $atShutdown;
+        $state->snapshotAtShutdown = $atShutdown ? $state->snapshot() : null;
     }
 
     /**
@@ -382,7 +405,10 @@ final class SessionHandler extends HandlerBase implements
     private function opened(): RequestState
     {
         $state = $this->requestState();
-        return $state?->open ? $state : throw new \LogicException('The session is not open');
+        if (!$state?->open) {
+            throw new \LogicException('The session is not open');
+        }
+        return $state;
     }
 
     private function current(): Session

@@ -20,7 +20,8 @@ final class Remembered
 {
     /** The login time of a cookie that does not tell when it was issued. Every recorded revocation is later. */
     public const EARLIEST = 1;
-    public const UNLINKED_WARNING = 'Cloakroom: a "remember me" cookie is not tied to its device, and can undo a logout';
+    public const UNLINKED_WARNING =
+        'Cloakroom: a "remember me" cookie is not tied to its device, and can undo a logout';
     private const TAB_PERIOD_SECONDS = 5;
 
     /** Whether an older server, or the account's permissions, have ruled out a command of this object. */

@@ -12,8 +12,8 @@ use Illuminate\Support\Str;
 /**
  * @internal Invalidates "remember me" cookies that have no secret, by replacing the user's remember token.
  *
- * The new token keeps the first half of the old one. So CookieLinks can still accept the cookie of a device that has not
- * ended, but none from before the application or Laravel replaced the whole token.
+ * The new token keeps the first half of the old one. So CookieLinks can still accept the cookie of a device that has
+ * not ended, but none from before the application or Laravel replaced the whole token.
  */
 final class RememberMe
 {

@@ -282,9 +282,11 @@ final class RequestState
     /** @param array<mixed> $data */
     private function logInAutomatically(Recaller $recaller, string $user, array $data): void
     {
-        $this->otherDevices = [];
         if ($recaller->secret === null) {
             $this->otherDevices = $this->devicesBesideLogin($user);
+        } else {
+            // A linked cookie resumes its device, which evicts no other.
+            $this->otherDevices = [];
         }
         $this->links->logIn($recaller, $user, $data);
     }
@@ -296,9 +298,10 @@ final class RequestState
     private function logIn(string $user, array $data, array $logins, #[\SensitiveParameter] ?string $id): void
     {
         $session = $this->session;
-        $this->otherDevices = [];
         if ($logins) {
             $this->otherDevices = $this->devicesBesideLogin($user);
+        } else {
+            $this->otherDevices = [];
         }
         $this->links()->beforeLogin();
         $newId = $id ?? $session->login()->derivedId($user) ?? $session->makeId($user);

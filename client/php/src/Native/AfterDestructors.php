@@ -16,6 +16,10 @@ final class AfterDestructors
     /** Defers the callback to a new object, because PHP destroys objects created during shutdown after all others. */
     public function __destruct()
     {
-        $this->last ? ($this->callback)() : $this->successor = new self($this->callback, true);
+        if ($this->last) {
+            ($this->callback)();
+        } else {
+            $this->successor = new self($this->callback, last: true);
+        }
     }
 }

@@ -16,7 +16,11 @@ final class ById
 
     public function exists(string $id): bool
     {
-        return $this->site->call('GET', $id, ['NODATA', 'NOTOUCH']) !== null || $this->site->oldKeys?->exists($id);
+        $session = $this->site->call('GET', $id, ['NODATA', 'NOTOUCH']);
+        if ($session !== null) {
+            return true;
+        }
+        return $this->site->oldKeys?->exists($id) ?? false;
     }
 
     public function read(#[\SensitiveParameter] string $id): string
@@ -25,7 +29,8 @@ final class ById
         if ($fields === null || Bags::isDormant($fields, $this->site)) {
             return '';
         }
-        [$data, $format] = [Bags::join($fields), ini_get('session.serialize_handler')];
+        $data = Bags::join($fields);
+        $format = ini_get('session.serialize_handler');
         // Omit keys that contain `|`. The `php` format uses it as a separator, and would parse the rest as a value.
         $unfit = $format === 'php' ? preg_grep('/\|/', array_keys($data)) : [];
         return Format::serialize(array_diff_key($data, array_flip($unfit)), $format);
@@ -34,7 +39,9 @@ final class ById
     public function write(#[\SensitiveParameter] string $id, string $text): void
     {
         $data = $text === '' ? [] : Format::unserialize($text, ini_get('session.serialize_handler'));
-        $data ?? throw new \InvalidArgumentException('The data does not have the format of session.serialize_handler');
+        if ($data === null) {
+            throw new \InvalidArgumentException('The data does not have the format of session.serialize_handler');
+        }
         $this->site->write($id, $this->splitBags ? Bags::split($data) : $data);
     }
 }

@@ -37,25 +37,14 @@ enum Caller
     {
         $frames = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, self::SEARCHED_FRAMES);
         foreach ($frames as $at => $frame) {
-            $caller = isset($frame['class']) ? null : match ($frame['function']) {
-                'session_start' => $at === 2 && ($frames[3]['class'] ?? '') === NativeSessionStorage::class
-                    ? self::SymfonyStart
-                    : self::Start,
-                'session_reset' => self::Reset,
-                'session_regenerate_id' => self::isInvalidate($frames[$at + 3] ?? [])
-                    ? self::Invalidate
-                    : self::Regenerate,
-                'session_create_id' => self::CreateId,
-                'session_destroy' => self::Destroy,
-                'session_write_close', 'session_commit', 'session_abort' =>
-                    isset($frame['file']) || isset($frames[$at + 1]) ? self::Close : self::Shutdown,
-                default => null,
-            };
+            $caller = isset($frame['class']) ? null : self::ofFunction($frames, $at);
             if ($caller !== null) {
                 return $caller;
             }
         }
-        return isset($frame['file']) || \count($frames) === self::SEARCHED_FRAMES ? self::Application : self::Shutdown;
+        // No session function is running. If no script has made the outermost call, PHP has made it at shutdown.
+        $isCalledByScript = isset($frame['file']) || \count($frames) === self::SEARCHED_FRAMES;
+        return $isCalledByScript ? self::Application : self::Shutdown;
     }
 
     public function starts(): bool
@@ -66,6 +55,27 @@ enum Caller
     public function regenerates(): bool
     {
         return $this === self::Regenerate || $this === self::Invalidate;
+    }
+
+    /**
+     * Identifies the function in the frame `$at`. Returns null unless it is one of PHP's session functions.
+     *
+     * @param list<array<string, mixed>> $frames
+     */
+    private static function ofFunction(array $frames, int $at): ?self
+    {
+        return match ($frames[$at]['function']) {
+            'session_start' => $at === 2 && ($frames[3]['class'] ?? '') === NativeSessionStorage::class
+                ? self::SymfonyStart
+                : self::Start,
+            'session_reset' => self::Reset,
+            'session_regenerate_id' => self::isInvalidate($frames[$at + 3] ?? []) ? self::Invalidate : self::Regenerate,
+            'session_create_id' => self::CreateId,
+            'session_destroy' => self::Destroy,
+            'session_write_close', 'session_commit', 'session_abort' =>
+                isset($frames[$at]['file']) || isset($frames[$at + 1]) ? self::Close : self::Shutdown,
+            default => null,
+        };
     }
 
     /**

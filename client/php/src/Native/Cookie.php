@@ -4,6 +4,8 @@ declare(strict_types=1);
 
 namespace Cloakroom\Native;
 
+use Cloakroom\StoreException;
+
 /** @internal The cookie of PHP's session, with the settings that held when the session was started. */
 final class Cookie
 {
@@ -33,6 +35,12 @@ final class Cookie
         return $this->enabled && headers_sent();
     }
 
+    public static function tooLateError(): StoreException
+    {
+        headers_sent($file, $line);
+        return new StoreException("NOCOOKIE the session needs a new cookie, but output has begun at $file:$line");
+    }
+
     /** Whether the response may set the cookie. This quick check has false positives, but no false negatives. */
     public function isMentioned(): bool
     {
@@ -42,11 +50,14 @@ final class Cookie
     /** @return array{?string, int} the id and the Max-Age that the response sets */
     public function inResponse(): array
     {
-        if (!$lines = $this->lines()) {
+        $lines = $this->lines();
+        if (!$lines) {
             return [null, 0];
         }
-        preg_match($this->pattern(), $line = end($lines), $id);
-        return [urldecode($id[1]), preg_match('/; Max-Age=(\d+)/i', $line, $age) ? (int) $age[1] : 0];
+        $line = end($lines);
+        preg_match($this->pattern(), $line, $id);
+        $hasAge = preg_match('/; Max-Age=(\d+)/i', $line, $age);
+        return [urldecode($id[1]), $hasAge ? (int) $age[1] : 0];
     }
 
     /**
@@ -55,7 +66,8 @@ final class Cookie
      */
     public function send(#[\SensitiveParameter] string $id, ?int $lifetime): void
     {
-        if (!$lines = $this->lines()) {
+        $lines = $this->lines();
+        if (!$lines) {
             $lifetime ??= $this->settings['lifetime'];
             $options = array_diff_key($this->settings, ['lifetime' => 0]);
             setcookie($this->name, $id, ['expires' => $lifetime > 0 ? time() + $lifetime : 0] + $options);
@@ -96,7 +108,7 @@ final class Cookie
         }
     }
 
-    /** Prevents shared caches from storing a response that sets the session cookie and serving it to other users. */
+    /** Makes a response that sets the session cookie private, by the rule "shared caches get no cookie". */
     public function keepFromSharedCaches(): void
     {
         if (!$this->lines()) {

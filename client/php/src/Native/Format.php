@@ -34,7 +34,8 @@ final class Format
         if ($format === 'php' || $format === 'php_binary') {
             // Shift references by one: they count values, and the enclosing array adds a value.
             $values = self::split($text, $format, 1);
-            [$text, $format] = [$values === null ? '' : self::join($values, 'php_serialize'), 'php_serialize'];
+            $format = 'php_serialize';
+            $text = $values === null ? '' : self::join($values, $format);
         }
         $data = $format === 'php_serialize'
             ? @unserialize($text, ['allowed_classes' => $classes])
@@ -45,9 +46,12 @@ final class Format
     /** @param array<mixed> $data */
     public static function serialize(array $data, string $format): string
     {
-        return self::isText($format)
-            ? self::join(self::split(serialize($data), 'php_serialize', -(int) ($format !== 'php_serialize')), $format)
-            : ("{$format}_serialize")($data);
+        if (!self::isText($format)) {
+            return ("{$format}_serialize")($data);
+        }
+        // References count values. The other formats lack the enclosing array, which is the first value.
+        $shift = $format === 'php_serialize' ? 0 : -1;
+        return self::join(self::split(serialize($data), 'php_serialize', $shift), $format);
     }
 
     /** Whether split() and join() know the format. */
@@ -65,31 +69,29 @@ final class Format
      */
     public static function split(string $text, string $format, int $shift = 0, array $known = []): ?array
     {
-        [$values, $at, $end] = [[], 0, \strlen($text)];
+        $at = 0;
+        $end = \strlen($text);
         if ($format === 'php_serialize') {
             if (!preg_match('/^a:\d+:\{/', $text, $head)) {
                 return null;
             }
-            [$at, $end] = [\strlen($head[0]), $end - 1];
+            $at = \strlen($head[0]);
+            $end--;
         }
+        $values = [];
         while ($at < $end) {
-            if ($format === 'php') {
-                $name = substr($text, $at, strcspn($text, '|', $at));
-                $at += \strlen($name) + 1;
-            } elseif ($format === 'php_binary') {
-                $name = substr($text, $at + 1, ord($text[$at]));
-                $at += ord($text[$at]) + 1;
-            } else {
-                $name = @unserialize(self::take($text, $at, 0) ?? '', ['allowed_classes' => false]);
-                if (!\is_string($name) && !\is_int($name)) {
-                    return null;
-                }
+            $name = self::takeName($text, $at, $format);
+            if ($name === null) {
+                return null;
             }
             // A prefix match suffices, because no serialized value is a prefix of another.
             $value = $known[$name] ?? null;
             if ($value !== null && substr($text, $at, \strlen($value)) === $value) {
                 $at += \strlen($value);
-            } elseif (($value = self::take($text, $at, $shift)) === null) {
+            } else {
+                $value = self::take($text, $at, $shift);
+            }
+            if ($value === null) {
                 return null;
             }
             $values[$name] = $value;
@@ -111,23 +113,63 @@ final class Format
         return $format === 'php_serialize' ? 'a:' . \count($values) . ":{{$text}}" : $text;
     }
 
+    /** Returns the name that starts at offset `$at`, and advances `$at` to its value. */
+    private static function takeName(string $text, int &$at, string $format): string|int|null
+    {
+        if ($format === 'php') {
+            $name = substr($text, $at, strcspn($text, '|', $at));
+            $at += \strlen($name) + 1;
+            return $name;
+        }
+        if ($format === 'php_binary') {
+            $length = ord($text[$at]);
+            $name = substr($text, $at + 1, $length);
+            $at += $length + 1;
+            return $name;
+        }
+        $name = @unserialize(self::take($text, $at, shift: 0) ?? '', ['allowed_classes' => false]);
+        return \is_string($name) || \is_int($name) ? $name : null;
+    }
+
     /** Returns the serialized value that starts at offset `$at`, and advances `$at` past it. */
     private static function take(string $text, int &$at, int $shift): ?string
     {
-        [$value, $depth, $size] = ['', 0, \strlen($text)];
+        $size = \strlen($text);
+        $value = '';
+        $depth = 0;
         do {
             if ($at > $size || !preg_match(self::TOKEN, $text, $token, PREG_UNMATCHED_AS_NULL, $at)) {
                 return null;
             }
             [$head, $type, $length, $reference, $target] = $token;
-            $end = $at + \strlen($head) + ($type ? min((int) $length, $size) + 2 : 0);
-            if (($type === 'O' || $type === 'C') && preg_match('/\G(\d+):\{/', $text, $body, 0, min($end, $size))) {
-                $end += \strlen($body[0]) + ($type === 'C' ? min((int) $body[1], $size) + 1 : 0);
+            $end = $at + \strlen($head);
+            if ($type !== null) {
+                $end = self::skipQuoted($text, $end, $type, (int) $length);
             }
             $value .= $reference ? "$reference:" . ((int) $target + $shift) . ';' : substr($text, $at, $end - $at);
-            $depth += (int) ($type === 'O' || $head[0] === 'a') - (int) ($head === '}');
+            if ($type === 'O' || $head[0] === 'a') {
+                $depth++;
+            } elseif ($head === '}') {
+                $depth--;
+            }
             $at = $end;
         } while ($depth > 0);
         return $depth === 0 ? $value : null;
+    }
+
+    /**
+     * Returns the offset after a string or class name of `$length` bytes at `$at`. For an object (`O`), also skips to
+     * its first property. For a `Serializable` (`C`), skips its whole content.
+     */
+    private static function skipQuoted(string $text, int $at, string $type, int $length): int
+    {
+        $size = \strlen($text);
+        $end = $at + min($length, $size) + 2;
+        $isObject = $type === 'O' || $type === 'C';
+        if (!$isObject || !preg_match('/\G(\d+):\{/', $text, $body, 0, min($end, $size))) {
+            return $end;
+        }
+        $end += \strlen($body[0]);
+        return $type === 'C' ? $end + min((int) $body[1], $size) + 1 : $end;
     }
 }

@@ -13,7 +13,10 @@ use Cloakroom\StoreException;
 use Cloakroom\Symfony\Tokens;
 
 /**
- * @internal Stores a visit's logins and renewals, each under an id that the cookie can still carry.
+ * @internal Stores a request's logins and renewals, each under an id that the cookie can still carry.
+ *
+ * session_regenerate_id() calls leaveId(), makeId() and takeId(), which only prepare the new id. The next save stores
+ * it, with logIn(), logInAgain() or renew().
  *
  * A page may impersonate another user temporarily. So unless it has renewed the id, a change of user takes effect only
  * when the session is closed. If the headers are sent before that, the cookie gets an interim id from Ids::interim().
@@ -22,12 +25,13 @@ final class IdChange
 {
     /** Whether the session was anonymous, or its user had changed, when the page called session_regenerate_id(). */
     public bool $announcesLogin = false;
-    /** Whether the page's call of reauth() is running. */
-    public bool $isReauth = false;
     /** Whether Symfony is finishing an automatic login. Its renewal is ignored, because other tabs share the new id. */
     public bool $keepsId = false;
 
     private readonly Session $session;
+    /** Whether the page's call of reauth() is running. */
+    private bool $isReauth = false;
+    /** Whether the old id must end. Otherwise a renewal may leave an anonymous session under it. */
     private bool $endsOldId = false;
     /** The session id to use once the login is saved. It is embedded in the interim id that the cookie carries. */
     private ?string $successor = null;
@@ -37,11 +41,37 @@ final class IdChange
         $this->session = $state->session;
     }
 
-    /** Notes what session_regenerate_id() means, before it closes the old id. */
-    public function leave(bool $delete): void
+    /** Calls session_regenerate_id(), and returns false if PHP can no longer do that. */
+    public static function regenerate(): bool
     {
-        $this->endsOldId = $this->endsOldId || $delete || $this->session->user !== '';
-        $this->announcesLogin = $this->session->user === '' || $this->state->user() !== $this->session->user;
+        if (session_status() !== PHP_SESSION_ACTIVE || headers_sent()) {
+            return false;
+        }
+        return session_regenerate_id();
+    }
+
+    /**
+     * Handles the first half of session_regenerate_id(), which closes the old session id. A pending logout is saved
+     * immediately, because a login may follow.
+     */
+    public function leaveId(bool $delete): void
+    {
+        $state = $this->state;
+        $session = $this->session;
+        $state->open = false;
+        if ($this->keepsId) {
+            return;
+        }
+        if ($delete || $session->user !== '') {
+            $this->endsOldId = true;
+        }
+        $this->announcesLogin = $session->user === '' || $state->user() !== $session->user;
+        $isInvalidation = $state->bySymfony && $delete && !$state->fields();
+        if ($isInvalidation) {
+            $state->invalidate();
+        } elseif ($state->user() === '' && $session->user !== '') {
+            $session->removeUser($state->fields());
+        }
     }
 
     /** Returns the id for session_regenerate_id(). Under Symfony, a login can still choose its id when it is stored. */
@@ -49,7 +79,18 @@ final class IdChange
     {
         $user = $this->state->user();
         $isLogin = $this->isReauth || $user !== $this->session->user;
-        return ($isLogin && !$this->state->bySymfony ? $this->derivedId($user) : null) ?? $this->session->makeId($user);
+        if ($isLogin && !$this->state->bySymfony) {
+            return $this->derivedId($user) ?? $this->session->makeId($user);
+        }
+        return $this->session->makeId($user);
+    }
+
+    /** Adopts the new id, as the second half of session_regenerate_id(). */
+    public function takeId(#[\SensitiveParameter] string $id): void
+    {
+        $this->state->phpId = $id;
+        $this->state->nextId = $this->keepsId ? null : $id;
+        $this->state->open = true;
     }
 
     /** Moves the session to an interim id, because the headers are being sent before the login of `$user` is stored. */
@@ -61,8 +102,45 @@ final class IdChange
         $successor = Ids::make($user);
         $interim = Ids::interim($successor, $this->session->id);
         $this->session->renewal()->move($interim);
-        $this->successor = $this->session->id === $interim ? $successor : null;
+        if ($this->session->id === $interim) {
+            $this->successor = $successor;
+        }
         $this->state->nextId = null;
+    }
+
+    /** Logs the session's user in again, at once. */
+    public function reauth(): void
+    {
+        $this->isReauth = true;
+        $this->keepsId = false;
+        try {
+            $isRegenerated = self::regenerate();
+            if (!$isRegenerated) {
+                throw Cookie::tooLateError();
+            }
+            $this->state->save();
+        } finally {
+            $this->isReauth = false;
+        }
+    }
+
+    /**
+     * Stores an automatic login, which the callback makes, and returns its result. The id is then final: see $keepsId.
+     *
+     * @param \Closure(string, array<mixed>): bool $logIn gets the user and the data
+     */
+    public function saveAutomaticLogin(\Closure $logIn): bool
+    {
+        $state = $this->state;
+        if ($state->cookie->isTooLate()) {
+            throw Cookie::tooLateError();
+        }
+        $data = $state->fields();
+        $result = $logIn($state->userOf($data), $data);
+        $state->stored = $data;
+        $state->nextId = null;
+        $this->keepsId = true;
+        return $result;
     }
 
     /**
@@ -76,13 +154,17 @@ final class IdChange
             $this->logInAgain($data);
             return;
         }
-        [$renewal, $id] = [$this->session->renewal(), $this->state->nextId];
+        $id = $this->state->nextId;
+        assert($id !== null);
         // SimpleSAMLphp regenerates the id to keep a request out of an existing session, and expects that session to
         // remain valid under the old id.
-        $isForked = $this->state->chooseIds && !$this->endsOldId && $renewal->fork($data, $id);
-        if (!$isForked) {
-            $renewal->renew($data, $id);
+        if ($this->state->chooseIds && !$this->endsOldId) {
+            $isForked = $this->session->renewal()->fork($data, $id);
+            if ($isForked) {
+                return;
+            }
         }
+        $this->session->renewal()->renew($data, $id);
     }
 
     /**
@@ -92,7 +174,8 @@ final class IdChange
      */
     public function logInAgain(array $data): void
     {
-        [$state, $session] = [$this->state, $this->session];
+        $state = $this->state;
+        $session = $this->session;
         if (!$this->isReauth) {
             $session->login()->prepareAnonymousLogin();
         }
@@ -100,48 +183,82 @@ final class IdChange
             $session->id = $state->id();
             return;
         }
-        $isFinal = $state->nextId !== null && !$this->mayMove();
-        $id = $isFinal ? $state->nextId : $this->loginId($session->user, $data);
+        $id = $state->nextId;
+        if ($id === null || $this->mayMove()) {
+            $id = $this->loginId($session->user, $data);
+        }
         $state->requireDelivery($id);
         $session->login()->reauth($data, $id);
     }
 
     /**
-     * Saves the login of another user than the session's. If this request generated the session id and the application
-     * has read it, the id is kept.
+     * Saves the login of another user than the session's. This only chooses the id, and Login::logIn() stores it.
      *
      * @param array<mixed> $data
      */
     public function logIn(string $user, array $data): void
     {
-        [$state, $session] = [$this->state, $this->session];
-        // After restarting the session, a page may write back stale data, which must not undo the logout.
+        $state = $this->state;
+        $session = $this->session;
+        assert($user !== '' && $user !== $session->user);
         if ($user === $session->endedUser && $state->nextId === null) {
-            $session->state === State::Ended || throw Session::ended();
-            error_log("Cloakroom: a login was not saved: the request's session has ended. " . RequestStart::ADVICE);
+            $this->dropStaleLogin();
             return;
         }
-        // Copy the logins of other Symfony firewalls into the new session only if the old session has not ended.
-        $inherits = $session->isStored()
-            && array_intersect_assoc(Tokens::logins($data), Tokens::logins($state->stored));
-        if ($inherits && !(new Session($session->site))->open($session->id, ['NOTOUCH'])) {
-            throw Session::ended();
-        }
+        $this->requireInheritedLogins($data);
         if ($this->successor !== null) {
+            // The cookie has an interim id, which leads to this one.
             $session->login()->logIn($user, $data, $this->successor);
             $this->successor = null;
-        } elseif ($state->nextId !== null || !$session->isStored()) {
+            return;
+        }
+        if ($state->nextId !== null || !$session->isStored()) {
             $session->login()->logIn($user, $data, $this->announcedId($user, $data));
-        } elseif (!$this->logInInPlace($user, $data)) {
-            $this->endTemporaryLogin();
-            $id = $this->loginId($user, $data);
-            $state->requireDelivery($id);
-            $session->login()->logIn($user, $data, $id);
+            return;
+        }
+        $isLoggedIn = $this->logInInPlace($user, $data);
+        if ($isLoggedIn) {
+            return;
+        }
+        $this->endTemporaryLogin();
+        $id = $this->loginId($user, $data);
+        $state->requireDelivery($id);
+        $session->login()->logIn($user, $data, $id);
+    }
+
+    /**
+     * The page has closed the session, another request has logged the user out, and the page has then started the
+     * session again and written its old data back. That is no new login: the rule "what has ended stays ended".
+     */
+    private function dropStaleLogin(): void
+    {
+        if ($this->session->state !== State::Ended) {
+            throw Session::ended();
+        }
+        error_log("Cloakroom: a login was not saved: the request's session has ended. " . RequestStart::ADVICE);
+    }
+
+    /**
+     * Throws if the data would copy the logins of other Symfony firewalls from a session that has ended.
+     *
+     * @param array<mixed> $data
+     */
+    private function requireInheritedLogins(array $data): void
+    {
+        $session = $this->session;
+        $inherits = $session->isStored()
+            && array_intersect_assoc(Tokens::logins($data), Tokens::logins($this->state->stored));
+        if (!$inherits) {
+            return;
+        }
+        $exists = (new Session($session->site))->open($session->id, ['NOTOUCH']);
+        if (!$exists) {
+            throw Session::ended();
         }
     }
 
     /**
-     * Returns the id for a login whose request has already generated one.
+     * Returns the id for a login whose request has already generated one. If the application has read it, it is kept.
      *
      * @param array<mixed> $data
      */
@@ -150,8 +267,11 @@ final class IdChange
         if ($this->mayMove()) {
             return $this->loginId($user, $data);
         }
-        $mayJoin = $this->state->nextId === null && !$this->state->bySymfony;
-        return ($mayJoin ? $this->derivedId($user) : null) ?? $this->state->id();
+        $mayJoinDuplicate = $this->state->nextId === null && !$this->state->bySymfony;
+        if ($mayJoinDuplicate) {
+            return $this->derivedId($user) ?? $this->state->id();
+        }
+        return $this->state->id();
     }
 
     /**
@@ -161,20 +281,25 @@ final class IdChange
      */
     private function logInInPlace(string $user, array $data): bool
     {
-        [$session, $login] = [$this->session, $this->session->login()];
+        $session = $this->session;
         if ($session->user !== '' || $session->id === $session->cookieId) {
             return false;
         }
         try {
-            $login->logIn($user, $data, $session->id);
+            $session->login()->logIn($user, $data, $session->id);
             return true;
         } catch (StoreException $e) {
             // The server requires a new id under the policy strict-login, and after a logout.
-            $e->is('USERMISMATCH', 'VERCONFLICT') || throw $e;
+            $e->throwUnless('USERMISMATCH', 'VERCONFLICT');
+            $hasHadLogout = $e->is('VERCONFLICT');
         }
-        $isRestarted = $e->is('VERCONFLICT') && $this->state->cookie->isTooLate() && $login->forgetLogout();
+        if (!$hasHadLogout || !$this->state->cookie->isTooLate()) {
+            return false;
+        }
+        // No new id can be sent any more, so the session must start over under this one.
+        $isRestarted = $session->login()->forgetLogout();
         if ($isRestarted) {
-            $login->logIn($user, $data, $session->id);
+            $session->login()->logIn($user, $data, $session->id);
         }
         return $isRestarted;
     }
@@ -182,8 +307,11 @@ final class IdChange
     /** Without a new cookie, the browser would stay logged in as a user that the page only set temporarily. */
     private function endTemporaryLogin(): void
     {
-        [$state, $undo] = [$this->state, $this->state->undo];
-        if ($undo !== null && $state->cookie->isTooLate() && $this->session->user !== $state->userOf($undo)) {
+        $state = $this->state;
+        if ($state->undo === null || !$state->cookie->isTooLate()) {
+            return;
+        }
+        if ($this->session->user !== $state->userOf($state->undo)) {
             $this->session->logOut();
         }
     }
@@ -198,19 +326,24 @@ final class IdChange
     /** @param array<mixed> $data */
     private function loginId(string $user, array $data): string
     {
-        // SecurityListener stores the automatic logins whose cookies it can tie, so they do not get here.
+        // SecurityListener stores the automatic logins whose cookies it can link, so they do not get here.
         $isAutomatic = preg_grep('/^\S*RememberMeToken /', Tokens::newLogins($data, $this->state->stored));
         if ($isAutomatic) {
             error_log(Remembered::UNLINKED_WARNING . ": use SecurityListener, and Symfony's own authenticator");
+            return $this->session->makeId($user);
         }
-        return ($isAutomatic ? null : $this->derivedId($user)) ?? $this->session->makeId($user);
+        return $this->derivedId($user) ?? $this->session->makeId($user);
     }
 
-    /** A twin's id may have to give way to a random one, so the handler must control the cookie. */
+    /** A derived id may have to give way to a random one, so the handler must control the cookie. */
     private function derivedId(string $user): ?string
     {
-        [$state, $cookie] = [$this->state, $this->state->cookie];
+        $state = $this->state;
+        $cookie = $state->cookie;
         $controlsCookie = $state->bySymfony ? !$cookie->isTooLate() : $state->chooseIds && $cookie->canSend();
-        return $controlsCookie ? $this->session->login()->derivedId($user, $this->isReauth) : null;
+        if (!$controlsCookie) {
+            return null;
+        }
+        return $this->session->login()->derivedId($user, $this->isReauth);
     }
 }

@@ -31,9 +31,9 @@ final class Input
         array_walk_recursive($input, static function (mixed $value) use (&$text): void {
             $text .= is_string($value) ? " $value" : '';
         });
-        preg_match_all('~[\w+/-]{22,}~', $text, $args);
-        foreach ($args[0] as $word) {
-            $text .= ' ' . base64_decode(strtr($word, '-_', '+/'));
+        preg_match_all('~[\w+/-]{22,}~', $text, $base64);
+        foreach ($base64[0] as $encoded) {
+            $text .= ' ' . base64_decode(strtr($encoded, '-_', '+/'));
         }
         return stripos($text . urldecode($text), $id) !== false;
     }

@@ -11,7 +11,7 @@ use Cloakroom\Internal\Site;
 use Cloakroom\StoreException;
 use Cloakroom\Symfony\Bags;
 
-/** @internal The handler's per-request state: the sessions that PHP has used, and the buffer that delays the output. */
+/** @internal One HTTP request: a RequestState for each session that PHP has used, and the buffer for the output. */
 final class Request
 {
     private const HANDLER = self::class . '::passOutput';
@@ -76,10 +76,12 @@ final class Request
             $this->bySymfony = $caller === Caller::SymfonyStart && ($this->chooseIds || PHP_SAPI !== 'cli');
         }
         $this->start = $start ?? $this->start;
-        [$this->givenId, $this->state, $this->headers] = [session_id(), null, headers_list()];
+        $this->givenId = session_id();
+        $this->state = null;
+        $this->headers = headers_list();
     }
 
-    public function newState(#[\SensitiveParameter] ?string $cookieId): RequestState
+    public function newState(#[\SensitiveParameter] ?string $cookieId = null): RequestState
     {
         $session = new Session($this->site, $cookieId, $this->firstLogin, $this->start);
         return new RequestState($session, $this->chooseIds && !$this->bySymfony, $this->bySymfony, $this->splitBags);
@@ -94,16 +96,16 @@ final class Request
         try {
             if ($known || $session->cookieId === null) {
                 $session->reopen();
-            } elseif (!$session->open($id, $this->site->from())) {
-                $state = $this->findElsewhere($state, $id);
-            } elseif ($session->chosenLifetime() !== null && Bags::isDormant($session->data(), $this->site)) {
-                $session->reset();
+            } else {
+                $state = $this->open($state, $id);
             }
-            if (!in_array($this->previousUser, ['', $session->user], true)) {
+            if ($this->previousUser !== '' && $this->previousUser !== $session->user) {
                 $session->endedUser = $this->previousUser;
             }
             $this->states[$id] = $state;
-            $this->firstLogin ??= $session->user === '' ? null : $session;
+            if ($session->user !== '') {
+                $this->firstLogin ??= $session;
+            }
         } catch (StoreException $e) {
             $state->failure = $e;
         }
@@ -115,7 +117,7 @@ final class Request
     {
         unset($this->states[$this->state->phpId]);
         $this->states[$id] = $this->state;
-        $this->state->takeId($id);
+        $this->state->idChange()->takeId($id);
     }
 
     /** Buffers output, or enlarges the buffer of `output_buffering`. The application's own buffers are left alone. */
@@ -125,34 +127,32 @@ final class Request
             return;
         }
         $top = ob_get_status();
-        $isUsual = ob_get_level() === 1
-            && ($top['name'] === self::HANDLER || ($top['name'] === self::DEFAULT_HANDLER && $top['chunk_size'] > 1));
-        if (!$top || ($isUsual && $top['chunk_size'] < $bytes)) {
-            $held = $top ? ob_get_clean() : '';
-            $this->usualBuffer = $top['chunk_size'] ?? 0;
-            ob_start([$this, 'passOutput'], $bytes);
-            echo $held;
+        $output = '';
+        if ($top) {
+            $isUsual = $top['name'] === self::HANDLER
+                || ($top['name'] === self::DEFAULT_HANDLER && $top['chunk_size'] > 1);
+            if (ob_get_level() !== 1 || !$isUsual || $top['chunk_size'] >= $bytes) {
+                return;
+            }
+            $output = ob_get_clean();
         }
+        $this->usualBuffer = $top['chunk_size'] ?? 0;
+        ob_start([$this, 'passOutput'], $bytes);
+        echo $output;
     }
 
     /** Restores the output buffer's original size, so that a page can stream after closing its session. */
     public function releaseOutput(): void
     {
-        $buffers = $this->usualBuffer === null ? [] : ob_get_status(true);
+        if ($this->usualBuffer === null) {
+            return;
+        }
+        $buffers = ob_get_status(full_status: true);
         $ours = array_shift($buffers);
-        if (($ours['name'] ?? '') !== self::HANDLER) {
+        if ($ours === null || !$this->mayRestack($ours, $buffers)) {
             return;
         }
-        // Keep the handler's output buffer if it holds output, because the page may be relying on that buffering.
-        if ($this->usualBuffer === 0 && $ours['buffer_used'] && !headers_sent()) {
-            return;
-        }
-        // The page's output buffers are stacked above ours. Only those without a callback can be removed and restored.
-        foreach ($buffers as $buffer) {
-            if ($buffer['name'] !== self::DEFAULT_HANDLER || ~$buffer['flags'] & PHP_OUTPUT_HANDLER_STDFLAGS) {
-                return;
-            }
-        }
+        // Remove all buffers from the top down, and start them again from the bottom up.
         $contents = array_map(static fn (): string => ob_get_clean(), [$ours, ...$buffers]);
         if ($this->usualBuffer || $buffers) {
             ob_start([$this, 'passOutput'], $this->usualBuffer ?: 1);
@@ -195,6 +195,44 @@ final class Request
         }
     }
 
+    /**
+     * Whether the lowest output buffer is the handler's, and can be replaced.
+     *
+     * @param array<string, mixed> $lowest
+     * @param list<array<string, mixed>> $above the page's own buffers
+     */
+    private function mayRestack(array $lowest, array $above): bool
+    {
+        if ($lowest['name'] !== self::HANDLER) {
+            return false;
+        }
+        // Keep the handler's output buffer if it holds output, because the page may be relying on that buffering.
+        if ($this->usualBuffer === 0 && $lowest['buffer_used'] && !headers_sent()) {
+            return false;
+        }
+        // Only buffers without a callback can be removed and restored.
+        foreach ($above as $buffer) {
+            if ($buffer['name'] !== self::DEFAULT_HANDLER || ~$buffer['flags'] & PHP_OUTPUT_HANDLER_STDFLAGS) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /** Reads a session for the first time. Returns the state to use, which is another if `$id` has no session. */
+    private function open(RequestState $state, #[\SensitiveParameter] string $id): RequestState
+    {
+        $session = $state->session;
+        $exists = $session->open($id, $this->site->from());
+        if (!$exists) {
+            return $this->findElsewhere($state, $id);
+        }
+        if ($session->chosenLifetime() !== null && Bags::isDormant($session->data(), $this->site)) {
+            $session->reset();
+        }
+        return $state;
+    }
+
     /** Handles an id without a session: it may be an interim id, one of phpredis, or the application's own. */
     private function findElsewhere(RequestState $state, #[\SensitiveParameter] string $id): RequestState
     {
@@ -202,15 +240,23 @@ final class Request
         if ($successor !== null) {
             return $this->find($successor);
         }
-        $old = $this->site->oldKeys;
-        $state->hasOldKey = $old?->exists($id) ?? false;
-        // Read the session again, because another request may just have migrated it from phpredis.
-        $isFound = $state->hasOldKey || ($old && $state->session->open($id));
-        if (!$isFound && $this->isOwnId($id)) {
-            $state = $this->newState(null);
-            $state->session->id = $id;
+        if ($this->site->oldKeys !== null) {
+            $state->hasOldKey = $this->site->oldKeys->exists($id);
+            if ($state->hasOldKey) {
+                return $state;
+            }
+            // Read the session again, because another request may just have migrated it from phpredis.
+            $exists = $state->session->open($id);
+            if ($exists) {
+                return $state;
+            }
         }
-        return $state;
+        if (!$this->isOwnId($id)) {
+            return $state;
+        }
+        $own = $this->newState();
+        $own->session->id = $id;
+        return $own;
     }
 
     /** Whether the application has made this id, as in `session_id(session_create_id())`. */
@@ -225,10 +271,13 @@ final class Request
     /** Forgets earlier sessions, because in a CLI worker each session_start() may serve a different browser. */
     private function forgetStates(): void
     {
-        $this->start = $this->state ? null : $this->start;
+        if ($this->state !== null) {
+            $this->start = null;
+        }
         $state = $this->state?->phpId === session_id() ? $this->state : null;
         $this->states = $state?->hasPrivateAlias() ? [$state->phpId => $state] : [];
-        [$this->previousUser, $this->firstLogin] = [$state->session->user ?? '', null];
+        $this->previousUser = $state->session->user ?? '';
+        $this->firstLogin = null;
     }
 
     private static function isStrict(): bool

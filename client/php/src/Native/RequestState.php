@@ -19,7 +19,7 @@ use Cloakroom\Symfony\Tokens;
  *
  * PHP has no login function, and pages may set the user before or after session_regenerate_id(). The new id is
  * therefore saved together with the data, when the session is closed or just before the headers are sent. That is the
- * job of IdChange, which a page that only reads and saves does not load.
+ * job of IdChange, which a page that only reads and saves does not load. store() decides what a save means.
  */
 final class RequestState
 {
@@ -44,7 +44,8 @@ final class RequestState
     public ?array $undo = null;
 
     private ?IdChange $idChange = null;
-    private bool $retimed = false;
+    /** Whether the page has called rememberFor(), so that the cookie must be sent again. */
+    private bool $hasNewLifetime = false;
     private bool $saving = false;
     /** Whether Symfony has invalidated the session although the cookie's id had none. */
     private bool $invalidatedNothing = false;
@@ -80,15 +81,21 @@ final class RequestState
     /** Whether PHP still uses a session id that was replaced at login and never sent to a browser. */
     public function hasPrivateAlias(): bool
     {
-        return $this->bySymfony && !in_array($this->phpId, [$this->id(), $this->session->cookieId, $this->shownId], true);
+        $publicIds = [$this->id(), $this->session->cookieId, $this->shownId];
+        return $this->bySymfony && !in_array($this->phpId, $publicIds, true);
     }
 
     /** @param list<string> $headers the response headers before session_start() */
     public function start(#[\SensitiveParameter] string $phpId, array $headers): void
     {
         $previous = $this->cookie;
-        $this->cookie = $this->phpId === '' ? $previous : new Cookie();
-        [$this->phpId, $this->open, $this->undo, $this->snapshotAtShutdown] = [$phpId, false, null, null];
+        if ($this->phpId !== '') {
+            $this->cookie = new Cookie();
+        }
+        $this->phpId = $phpId;
+        $this->open = false;
+        $this->undo = null;
+        $this->snapshotAtShutdown = null;
         // PHP resends the cookie if the id was set before session_start(), which could overwrite a newer cookie.
         if ($phpId === $this->cookie->received && $previous->settings === $this->cookie->settings) {
             $this->cookie->restore($headers);
@@ -112,39 +119,13 @@ final class RequestState
         $this->open = true;
     }
 
-    /**
-     * Handles the first half of session_regenerate_id(), which closes the old session id. A pending logout is saved
-     * immediately, because a login may follow.
-     */
-    public function leaveId(bool $delete): void
-    {
-        $this->open = false;
-        if ($this->idChange()->keepsId) {
-            return;
-        }
-        $session = $this->session;
-        $this->idChange()->leave($delete);
-        if ($this->bySymfony && $delete && !$this->fields()) {
-            $this->invalidatedNothing = !$session->isStored() && !$session->cookieWasReplaced;
-            $session->logOut();
-        } elseif ($this->user() === '' && $session->user !== '') {
-            $session->removeUser($this->fields());
-        }
-    }
-
-    /** Adopts the new id, as the second half of session_regenerate_id(). */
-    public function takeId(#[\SensitiveParameter] string $id): void
-    {
-        $this->phpId = $id;
-        $this->nextId = $this->idChange()->keepsId ? null : $id;
-        $this->open = true;
-    }
-
     public function rememberFor(int $seconds): void
     {
-        $this->cookie->isTooLate() && throw self::tooLate();
+        if ($this->cookie->isTooLate()) {
+            throw Cookie::tooLateError();
+        }
         $this->session->chooseLifetime($seconds);
-        $this->retimed = true;
+        $this->hasNewLifetime = true;
         unset($_SESSION[Bags::REMEMBERED]);
     }
 
@@ -161,35 +142,9 @@ final class RequestState
             return;
         }
         if ($this->session->isStored() && $this->nextId === null) {
-            self::regenerate();
+            IdChange::regenerate();
         }
         $this->saveEarly();
-    }
-
-    /**
-     * Stores an automatic login, which the callback makes. The id is then final: see IdChange::$keepsId.
-     *
-     * @param \Closure(string, array<mixed>): void $logIn gets the user and the data
-     */
-    public function saveRememberedLogin(\Closure $logIn): void
-    {
-        $this->cookie->isTooLate() && throw self::tooLate();
-        $data = $this->fields();
-        $logIn($this->userOf($data), $data);
-        [$this->stored, $this->nextId] = [$data, null];
-        $this->idChange()->keepsId = true;
-    }
-
-    public function reauth(): void
-    {
-        $change = $this->idChange();
-        [$change->isReauth, $change->keepsId] = [true, false];
-        try {
-            self::regenerate() || throw self::tooLate();
-            $this->save();
-        } finally {
-            $change->isReauth = false;
-        }
     }
 
     /** Adds to a field on the server. Returns null if it cannot. */
@@ -205,8 +160,9 @@ final class RequestState
     /** @param array<?string> $changes the changes that are already stored on the server */
     public function afterUpdate(array $changes): void
     {
-        $codec = $this->session->site->codec;
-        $this->undo = $this->undo === null ? null : Changes::apply($this->undo, $changes, $codec);
+        if ($this->undo !== null) {
+            $this->undo = Changes::apply($this->undo, $changes, $this->session->site->codec);
+        }
         Bags::update($changes);
     }
 
@@ -214,8 +170,9 @@ final class RequestState
     public function clear(): void
     {
         Bags::clear();
-        $this->nextId = $this->undo = null;
-        self::regenerate();
+        $this->nextId = null;
+        $this->undo = null;
+        IdChange::regenerate();
         $this->revoked = Tokens::logins($this->stored);
         $this->settleCookie();
     }
@@ -226,10 +183,20 @@ final class RequestState
         $this->revoked = [];
     }
 
-    public function destroy(): void
+    /** Handles session_destroy(). */
+    public function logOut(): void
     {
-        [$this->open, $this->nextId, $this->retimed] = [false, null, false];
+        $this->open = false;
+        $this->nextId = null;
+        $this->hasNewLifetime = false;
         $this->cookie->withdraw();
+        $this->session->logOut();
+    }
+
+    /** Handles Symfony's invalidate(), after which the request goes on with a new session. */
+    public function invalidate(): void
+    {
+        $this->invalidatedNothing = !$this->session->isStored() && !$this->session->cookieWasReplaced;
         $this->session->logOut();
     }
 
@@ -237,14 +204,18 @@ final class RequestState
     public function abort(): void
     {
         $this->open = false;
-        if ($this->nextId !== null || $this->undo !== null || $this->retimed) {
+        if ($this->nextId !== null || $this->undo !== null || $this->hasNewLifetime) {
             $this->save($this->undo ?? $this->session->data());
         } else {
             $this->settleCookie();
         }
     }
 
-    /** @param array<mixed>|null $data the data to save instead of `$_SESSION` */
+    /**
+     * Saves the session. Even after an exception, the response only carries an id that the server has confirmed.
+     *
+     * @param array<mixed>|null $data the data to save instead of `$_SESSION`
+     */
     public function save(?array $data = null): void
     {
         $this->saving = true;
@@ -253,18 +224,18 @@ final class RequestState
             // Detect the usual "remember me" idiom, in which the page gives the cookie a longer life than the session.
             [, $age] = $this->cookie->inResponse();
             $isLonger = $age > $this->cookie->settings['lifetime'] + 1 && $age > $this->session->lifetime() + 1;
-            if ($isLonger && !$this->retimed) {
+            if ($isLonger && !$this->hasNewLifetime) {
                 $this->session->chooseLifetime($age);
             }
             $data ??= $this->fields();
             $this->store($data);
             $this->stored = $data;
-            // Symfony deletes the cookie of an empty `$_SESSION`.
-            if ($this->bySymfony && !$_SESSION && $this->mayHaveNewerData()) {
-                $_SESSION[Bags::METADATA] = [];
+            if ($this->bySymfony && !$_SESSION) {
+                $this->keepCookieOfEmptySession();
             }
         } finally {
-            [$this->saving, $this->nextId] = [false, null];
+            $this->saving = false;
+            $this->nextId = null;
             $this->settleCookie();
         }
     }
@@ -281,17 +252,19 @@ final class RequestState
         if ($this->saving || !($this->open || $this->concernsCookie()) || !$this->cookie->canSend()) {
             return;
         }
-        $awaitsLogin = false;
+        $isIdStored = true;
         try {
-            $awaitsLogin = $this->open && !$this->storeId();
+            if ($this->open) {
+                $isIdStored = $this->storeId();
+            }
         } catch (\Throwable $e) {
             $this->failure = $e;
             Request::fail();
         }
-        if ($awaitsLogin) {
-            $this->cookie->send($this->id(), $this->session->chosenLifetime());
-        } else {
+        if ($isIdStored) {
             $this->settleCookie();
+        } else {
+            $this->cookie->send($this->id(), $this->session->chosenLifetime());
         }
         $this->cookie->keepFromSharedCaches();
     }
@@ -300,8 +273,13 @@ final class RequestState
     public function requireDelivery(#[\SensitiveParameter] string $id): void
     {
         if ($this->cookie->isTooLate()) {
-            $this->cookie->inResponse()[0] === $id || throw self::tooLate();
-        } elseif ($id !== $this->phpId && !$this->bySymfony && !$this->maySendCookie()) {
+            [$sentId] = $this->cookie->inResponse();
+            if ($sentId !== $id) {
+                throw Cookie::tooLateError();
+            }
+            return;
+        }
+        if ($id !== $this->phpId && !$this->bySymfony && !$this->maySendCookie()) {
             throw new StoreException('NOCOOKIE the session needs a new id: call session_regenerate_id() first');
         }
     }
@@ -316,21 +294,23 @@ final class RequestState
             && ($this->chooseIds || $this->bySymfony || $this->phpId === $this->cookie->received);
     }
 
-    /** Stores the session under the id that the cookie will carry. Returns false if a login must be saved first. */
+    /**
+     * Stores the session under the id that the cookie will carry. Returns false for a new session that has a user,
+     * which is stored under its present id when it is closed.
+     */
     private function storeId(): bool
     {
-        [$session, $user] = [$this->session, $this->user()];
+        $session = $this->session;
+        $user = $this->user();
         $renews = $this->nextId !== null;
-        if ($user === $session->user || ($renews && $this->idChange()->announcesLogin)) {
-            if ($renews || !$session->isStored()) {
-                $this->saveEarly();
-            }
-        } elseif (!$session->isStored()) {
+        $isUserFinal = $user === $session->user || ($renews && $this->idChange()->announcesLogin);
+        if (!$isUserFinal && !$session->isStored()) {
             return false;
-        } elseif ($user !== '') {
-            $this->idChange()->moveToInterim($user);
-        } elseif ($renews) {
-            $this->save($session->data());
+        }
+        if (!$isUserFinal) {
+            $this->storeIdWithoutUser($user);
+        } elseif ($renews || !$session->isStored()) {
+            $this->saveEarly();
         }
         // The page may write to the session after the headers are sent, so create it now. The browser has no session
         // cookie that this could overwrite.
@@ -341,6 +321,16 @@ final class RequestState
         return true;
     }
 
+    /** The page has changed the user, but may switch back. So only the id is stored now, and the user at the close. */
+    private function storeIdWithoutUser(string $user): void
+    {
+        if ($user !== '') {
+            $this->idChange()->moveToInterim($user);
+        } elseif ($this->nextId !== null) {
+            $this->save($this->session->data());
+        }
+    }
+
     private function saveEarly(): void
     {
         $this->undo ??= $this->session->data();
@@ -348,7 +338,7 @@ final class RequestState
     }
 
     /** @return array<mixed> `$_SESSION` in the form in which it is stored */
-    private function fields(): array
+    public function fields(): array
     {
         $fields = Bags::split($_SESSION ?? [], $this->stored);
         if (!$this->splitBags) {
@@ -364,7 +354,10 @@ final class RequestState
         try {
             $user = $this->session->site->userOf($data);
         } catch (\UnexpectedValueException $e) {
-            return $this->lacksClasses($data) ? $this->session->user : throw $e;
+            if (!$this->lacksClasses($data)) {
+                throw $e;
+            }
+            return $this->session->user;
         }
         return $user === '' && $this->lacksClasses($data) ? $this->session->user : $user;
     }
@@ -391,43 +384,67 @@ final class RequestState
         return $lacks;
     }
 
-    /** @param array<mixed> $data */
+    /**
+     * Stores whatever the data means: a login, a logout, a renewal, or only changed keys. If another request has logged
+     * out meanwhile, the data still has the user that was read. So it is no login, and Session::commit() drops it.
+     *
+     * @param array<mixed> $data
+     */
     private function store(array $data): void
     {
         $session = $this->session;
         $user = $this->userOf($data);
-        if (!$session->isStored() && $data && ($user !== '' || !$session->cookieWasReplaced)) {
+        $createsSession = !$session->isStored() && $data && ($user !== '' || !$session->cookieWasReplaced);
+        if ($createsSession) {
             $this->requireDelivery($this->id());
         }
-        if ($user !== '' && $user !== $session->user) {
-            $this->idChange()->logIn($user, $data);
-            return;
-        }
         if ($user !== $session->user) {
+            if ($user !== '') {
+                $this->idChange()->logIn($user, $data);
+                return;
+            }
             $session->removeUser($data);
         }
-        // A login at another Symfony firewall, or with a second factor, also invalidates the old session id.
-        if (isset($_SESSION[Bags::ATTRIBUTES]) && Tokens::newLogins($data, $this->stored)) {
-            $this->idChange()->logInAgain($data);
-        } elseif ($this->nextId !== null) {
-            $this->idChange()->renew($data);
-        }
+        $this->storeNewId($data);
         if ($data || $session->isStored()) {
             $session->commit($data);
         }
     }
 
-    /** Whether another request may have stored data, or given the browser a newer cookie. */
-    private function mayHaveNewerData(): bool
+    /**
+     * Replaces the id of a session that keeps its user, if the request has asked for that.
+     *
+     * @param array<mixed> $data
+     */
+    private function storeNewId(array $data): void
+    {
+        // A login at another Symfony firewall, or with a second factor, also ends the old session id.
+        if (isset($_SESSION[Bags::ATTRIBUTES]) && Tokens::newLogins($data, $this->stored)) {
+            $this->idChange()->logInAgain($data);
+        } elseif ($this->nextId !== null) {
+            $this->idChange()->renew($data);
+        }
+    }
+
+    /**
+     * Symfony deletes the cookie of an empty `$_SESSION`. But another request may have stored data since this one read
+     * the session, or given the browser a newer cookie. In that case, `$_SESSION` must not look empty.
+     */
+    private function keepCookieOfEmptySession(): void
     {
         $session = $this->session;
-        return $session->concurrentWrites || $this->leavesCookie()
-            || ($session->state === State::Anonymous && $session->site->justReplaced($session->id) !== null);
+        $keepsCookie = $session->concurrentWrites > 0 || $this->leavesCookie();
+        if (!$keepsCookie && $session->state === State::Anonymous) {
+            $keepsCookie = $session->site->justReplaced($session->id) !== null;
+        }
+        if ($keepsCookie) {
+            $_SESSION[Bags::METADATA] = [];
+        }
     }
 
     private function concernsCookie(): bool
     {
-        return $this->retimed || $this->session->id !== $this->session->cookieId || $this->cookie->isMentioned();
+        return $this->hasNewLifetime || $this->session->id !== $this->session->cookieId || $this->cookie->isMentioned();
     }
 
     /** Makes the response's cookie match the stored session, or removes it from the response. */
@@ -436,8 +453,10 @@ final class RequestState
         if (!$this->concernsCookie()) {
             return;
         }
-        [$session, $cookie] = [$this->session, $this->cookie];
+        $session = $this->session;
+        $cookie = $this->cookie;
         if ($session->leavesCookie()) {
+            // The rule "a late response keeps the newer cookie".
             $cookie->leaveAlone();
             return;
         }
@@ -445,31 +464,33 @@ final class RequestState
             $cookie->withdraw();
             return;
         }
-        [$sent, $age] = $cookie->inResponse();
-        // PHP's and Symfony's cookies ignore a custom lifetime. A cookie that the page set keeps its own expiry.
-        $isUsual = $session->id !== $cookie->received && abs($age - $cookie->settings['lifetime']) < 2;
-        $lifetime = $this->retimed || $sent === null || $isUsual ? $session->chosenLifetime() : null;
-        if ($this->retimed || $sent === $session->id || ($session->id !== $session->cookieId && $this->maySendCookie())) {
-            $cookie->send($session->id, isset($this->stored[Bags::REMEMBERED]) ? null : $lifetime);
+        [$sentId, $sentAge] = $cookie->inResponse();
+        $mustSendNewId = $session->id !== $session->cookieId && $this->maySendCookie();
+        if ($this->hasNewLifetime || $sentId === $session->id || $mustSendNewId) {
+            $cookie->send($session->id, $this->cookieLifetime($sentId, $sentAge));
         } else {
             $cookie->withdraw();
         }
     }
 
+    /** Returns the cookie's lifetime, or null to keep that of the cookie in the response, or else PHP's. */
+    private function cookieLifetime(#[\SensitiveParameter] ?string $sentId, int $sentAge): ?int
+    {
+        if (isset($this->stored[Bags::REMEMBERED])) {
+            return null;
+        }
+        // PHP's and Symfony's cookies ignore a custom lifetime. A cookie that the page set keeps its own expiry.
+        $cookie = $this->cookie;
+        $isUsual = $this->session->id !== $cookie->received && abs($sentAge - $cookie->settings['lifetime']) < 2;
+        return $this->hasNewLifetime || $sentId === null || $isUsual ? $this->session->chosenLifetime() : null;
+    }
+
     private function throwFailure(): void
     {
-        [$failure, $this->failure] = [$this->failure, null];
-        $failure === null || throw $failure;
-    }
-
-    private static function regenerate(): bool
-    {
-        return session_status() === PHP_SESSION_ACTIVE && !headers_sent() && session_regenerate_id();
-    }
-
-    private static function tooLate(): StoreException
-    {
-        headers_sent($file, $line);
-        return new StoreException("NOCOOKIE the session needs a new cookie, but output has begun at $file:$line");
+        $failure = $this->failure;
+        if ($failure !== null) {
+            $this->failure = null;
+            throw $failure;
+        }
     }
 }

@@ -20,7 +20,8 @@ final class SessionKeys implements Keys
 
     public function whyRefused(string|int $key): ?string
     {
-        $fits = match ($format = ini_get('session.serialize_handler')) {
+        $format = ini_get('session.serialize_handler');
+        $fits = match ($format) {
             'php' => is_string($key) && !str_contains($key, '|'),
             'php_binary' => is_string($key) && strlen($key) < 128,
             default => true,
@@ -39,9 +40,10 @@ final class SessionKeys implements Keys
         if (!$hasBags || array_key_exists($key, $data)) {
             return $key;
         }
-        return $this->splitBags && !isset($data[Bags::ATTRIBUTES])
-            ? Bags::ATTRIBUTES . "/$key"
-            : throw Update::storedWhole("Symfony's attributes are one field. Use SessionHandler with splitBags");
+        if (!$this->splitBags || isset($data[Bags::ATTRIBUTES])) {
+            throw Update::storedWhole("Symfony's attributes are one field. Use SessionHandler with splitBags");
+        }
+        return Bags::ATTRIBUTES . "/$key";
     }
 
     public function login(string $user): array

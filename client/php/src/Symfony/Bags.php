@@ -38,7 +38,8 @@ final class Bags
     public static function split(array $data, array $stored = []): array
     {
         foreach (self::SPLIT as $bag) {
-            if (\is_array($entries = $data[$bag] ?? null)) {
+            $entries = $data[$bag] ?? null;
+            if (\is_array($entries)) {
                 unset($data[$bag]);
                 foreach ($entries as $name => $value) {
                     $data["$bag/$name"] = $value;
@@ -48,11 +49,17 @@ final class Bags
         if (!isset($data[self::METADATA])) {
             return $data;
         }
-        [$old, $new] = [$stored[self::METADATA] ?? null, $data[self::METADATA]];
+        $old = $stored[self::METADATA] ?? null;
+        $new = $data[self::METADATA];
+        // In Symfony's metadata, `u` is the time of the last use, and `c` that of the creation.
         $isRecent = isset($old['u'], $new['u']) && $new['u'] - $old['u'] < self::LAST_USED_SECONDS;
         // Unset the metadata first: it is a reference into Symfony's bag, so assigning to it would change the bag.
         unset($data[self::METADATA]);
-        return $data && $new ? $data + [self::METADATA => $isRecent && $old['c'] === $new['c'] ? $old : $new] : $data;
+        if (!$data || !$new) {
+            return $data;
+        }
+        $data[self::METADATA] = $isRecent && $old['c'] === $new['c'] ? $old : $new;
+        return $data;
     }
 
     /** @param array<mixed> $fields */
@@ -94,7 +101,8 @@ final class Bags
     public static function update(array $changes): void
     {
         $changes = self::join($changes);
-        if ($attributes = $changes[self::ATTRIBUTES] ?? null) {
+        $attributes = $changes[self::ATTRIBUTES] ?? null;
+        if ($attributes) {
             $_SESSION[self::ATTRIBUTES] = Changes::apply($_SESSION[self::ATTRIBUTES] ?? [], $attributes, new Codec());
         }
         $_SESSION = Changes::apply($_SESSION ?? [], array_diff_key($changes, [self::ATTRIBUTES => 0]), new Codec());
@@ -115,6 +123,7 @@ final class Bags
      */
     private static function entriesIn(array $fields): array
     {
-        return \str_contains(\implode($names = \array_keys($fields)), '/') ? preg_grep(self::ENTRY, $names) : [];
+        $names = \array_keys($fields);
+        return \str_contains(\implode($names), '/') ? preg_grep(self::ENTRY, $names) : [];
     }
 }

@@ -41,7 +41,9 @@ final class Cipher
     public function decrypt(string $value): array
     {
         $bytes = base64_decode(substr($value, strlen(self::PREFIX)));
-        [$nonce, $tag, $text] = [substr($bytes, 0, 12), substr($bytes, 12, 16), substr($bytes, 28)];
+        $nonce = substr($bytes, 0, 12);
+        $tag = substr($bytes, 12, 16);
+        $text = substr($bytes, 28);
         foreach ($this->keys as $key) {
             $plain = openssl_decrypt($text, self::CIPHER, $key, OPENSSL_RAW_DATA, $nonce, $tag);
             if ($plain !== false) {

@@ -10,4 +10,9 @@ enum FirewallAction
     case Login;
     case PasswordLogin;
     case Logout;
+
+    public function isLogin(): bool
+    {
+        return $this !== self::Logout;
+    }
 }

@@ -47,7 +47,8 @@ if (class_exists(SessionHandlerProxy::class)) {
                 $state->shownId = $id;
             }
             if ($id !== $state->phpId && !$this->isActive() && !headers_sent()) {
-                session_id($state->phpId = $id);
+                $state->phpId = $id;
+                session_id($id);
                 $request->states[$id] = $state;
             }
             return $id;

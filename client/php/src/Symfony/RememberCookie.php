@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Symfony;
 
+use Cloakroom\Compat\OlderServer;
 use Cloakroom\Device;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
@@ -11,17 +12,17 @@ use Cloakroom\StoreException;
 use Symfony\Component\Security\Http\RememberMe\RememberMeDetails;
 
 /**
- * @internal A `remember_me` cookie and its tie to the session of one device. Cipher encrypts all parts but the name.
+ * @internal A `remember_me` cookie and its link to the session of one device. Cipher encrypts all parts but the name.
  *
  * The secret resumes the session. The cookie also has a mark, whose digest is in the session's metadata, and is valid
  * only while a session has that digest. So the cookies of several firewalls can end separately although they share a
- * secret, and the tie also holds with workers and servers before 0.6.0, which know no secret.
+ * secret, and the link also works with workers and servers before 0.6.0, which know no secret.
  */
 final class RememberCookie
 {
     /**
      * @param string $value the cookie's value as Symfony has made it
-     * @param string $owner the session's user, or empty if the cookie is not tied
+     * @param string $owner the session's user, or empty if the cookie is not linked
      */
     public function __construct(
         public readonly string $cookieName,
@@ -30,6 +31,11 @@ final class RememberCookie
         public readonly string $mark = '',
         #[\SensitiveParameter] public readonly string $secret = '',
     ) {
+    }
+
+    public function isLinked(): bool
+    {
+        return $this->owner !== '';
     }
 
     /** Returns when the cookie expires, in Unix seconds. */
@@ -45,14 +51,21 @@ final class RememberCookie
      */
     public function handles(Site $site): array
     {
-        $isTied = fn (Device $each): bool => ($each->meta[$this->metaKey()] ?? '') === $this->digest($each->handle);
-        return array_column(array_filter($site->users()->devices($this->owner, null), $isTied), 'handle');
+        $hasMark = fn (Device $each): bool => ($each->meta[$this->metaKey()] ?? '') === $this->digest($each->handle);
+        return array_column(array_filter($site->users()->devices($this->owner), $hasMark), 'handle');
     }
 
     /** Gives the session this cookie's mark, in place of an earlier one. A cookie without a mark only removes that. */
     public function markSession(Session $session): void
     {
-        $digest = $this->mark === '' ? '' : $this->digest($session->findHandle() ?? throw Session::ended());
+        $digest = '';
+        if ($this->mark !== '') {
+            $handle = $session->findHandle();
+            if ($handle === null) {
+                throw Session::ended();
+            }
+            $digest = $this->digest($handle);
+        }
         $session->version = $session->write('SET', ['META', 1, $this->metaKey(), $digest]);
     }
 
@@ -60,7 +73,10 @@ final class RememberCookie
     public function endOthers(Session $session): void
     {
         $site = $session->site;
-        $others = array_diff($this->handles($site), [$session->user === '' ? null : $session->findHandle()]);
+        $others = $this->handles($site);
+        if ($session->user !== '') {
+            $others = array_diff($others, [$session->findHandle()]);
+        }
         if (!$others) {
             return;
         }
@@ -69,8 +85,9 @@ final class RememberCookie
             // Pass NOSYNC, because an ordinary login should not wait for fsync.
             $site->users()->revoke($this->owner, [...$which, 'NOSYNC']);
         } catch (StoreException $e) {
-            // Servers before 0.4.0 lack NOSYNC.
-            $e->unknownOption() === 'NOSYNC' || throw $e;
+            if (!OlderServer::lacksNoSync($e)) {
+                throw $e;
+            }
             $site->users()->revoke($this->owner, $which);
         }
     }

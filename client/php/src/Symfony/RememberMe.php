@@ -6,7 +6,7 @@ namespace Cloakroom\Symfony;
 
 use Cloakroom\Internal\Remembered;
 use Cloakroom\Internal\RequestStart;
-use Cloakroom\Internal\Session;
+use Cloakroom\Native\RequestState;
 use Cloakroom\SessionHandler;
 use Cloakroom\StoreException;
 use Symfony\Component\HttpFoundation\Cookie;
@@ -18,26 +18,32 @@ use Symfony\Component\Security\Http\RememberMe\AbstractRememberMeHandler;
 use Symfony\Component\Security\Http\RememberMe\ResponseListener;
 use Symfony\Component\Security\Http\RememberMe\SignatureRememberMeHandler;
 
-/** @internal Follows one request's `remember_me` cookies. It resumes their device, ties new ones and ends old ones. */
+/**
+ * @internal Follows what a firewall does with `remember_me` cookies in one request. SecurityListener calls:
+ *
+ *     for an automatic login         check(), and logIn() once Symfony has accepted the cookie
+ *     for another login, a logout    afterLogin() or afterLogout(), which only record it
+ *     before the session is saved    settle(), which acts on that record
+ *     after it is saved              withdrawOutdated()
+ */
 final class RememberMe
 {
-    /** @var array<string, RememberCookie> The request's tied cookies that it has not ended, by name. */
-    public array $received = [];
-    /** The tie for the cookie that the response sets. Without one, the cookie must not be sent. */
-    public ?RememberCookie $sent = null;
-
     /** The cookie with which Symfony is logging in, from check() until logIn(). */
     private ?RememberCookie $used = null;
     /** When Symfony issued that cookie, in Unix milliseconds. */
     private int $issued = Remembered::EARLIEST;
+    /** Whether the last check() has failed although its cookie may be valid. */
     private bool $isIgnored = false;
-    /** The response's cookie for which `$sent` is final. */
+    /** The response's cookie for which CookieLinks::$sent is final. */
     private ?Cookie $settled = null;
     /** What the firewall has done since the last settle(). */
     private ?FirewallAction $action = null;
 
-    public function __construct(private readonly SessionHandler $store, private readonly Request $request)
-    {
+    public function __construct(
+        private readonly SessionHandler $store,
+        private readonly Request $request,
+        private readonly CookieLinks $links,
+    ) {
     }
 
     public static function ended(?\Throwable $cause = null): AuthenticationException
@@ -48,43 +54,49 @@ final class RememberMe
     /** Throws an AuthenticationException unless the authenticator may use its cookie. */
     public function check(RememberMeAuthenticator $authenticator): void
     {
-        // Resuming the session would end the id that is on its way to the browser.
-        $this->isIgnored = $this->session()->leavesCookie();
-        $this->isIgnored && throw new AuthenticationException('The browser has a newer session cookie.');
-        $name = self::property(RememberMeAuthenticator::class, 'cookieName', $authenticator);
-        $tie = $this->received[$name] ?? new RememberCookie($name, $this->request->cookies->get($name));
-        if ($tie->owner !== '' && !$tie->handles($this->store->site)) {
-            throw self::ended();
+        // Another request has just logged in or renewed the id, and its response is on its way to the browser. Resuming
+        // the device now would end the id in that response.
+        $this->isIgnored = $this->links->session()->leavesCookie();
+        if ($this->isIgnored) {
+            throw new AuthenticationException('The browser has a newer session cookie.');
         }
-        [$this->used, $this->issued] = [$tie, self::issueTime($tie, $authenticator)];
-        // After an error, the renewed cookie keeps its tie. An untied one must not get a later time of issue.
-        $this->sent = $tie->owner !== '' || $this->issued === Remembered::EARLIEST ? $tie : null;
+        $name = self::property(RememberMeAuthenticator::class, 'cookieName', $authenticator);
+        $cookie = $this->links->received[$name] ?? new RememberCookie($name, $this->request->cookies->get($name));
+        $this->requireDevice($cookie);
+        $this->issued = self::issueTime($cookie, $authenticator);
+        $this->used = $cookie;
+        // Symfony renews the cookie even if the login then fails. A linked cookie keeps its link in that case. An
+        // unlinked one that tells its age is not sent, because a later time of issue would get it past a revocation.
+        $maySendRenewed = $cookie->isLinked() || $this->issued === Remembered::EARLIEST;
+        $this->links->sent = $maySendRenewed ? $cookie : null;
     }
 
     /** Returns whether the last check() has failed although its cookie may be valid. */
     public function takeIgnored(): bool
     {
-        [$isIgnored, $this->isIgnored] = [$this->isIgnored, false];
+        $isIgnored = $this->isIgnored;
+        $this->isIgnored = false;
         return $isIgnored;
     }
 
-    /** Stores the automatic login whose token is in the session. */
+    /** Stores the automatic login whose token is in the session, and links its cookie. */
     public function logIn(): void
     {
-        [$state, $tie, $this->used, $this->settled] = [$this->store->requestState(), $this->used, null, $this->cookie()];
+        $state = $this->store->requestState();
+        $cookie = $this->used;
+        $this->used = null;
+        $this->settled = $this->responseCookie();
         if ($state === null) {
             return;
         }
-        if ($tie === null) {
-            $this->logInUnlinked();
+        if ($cookie === null) {
+            self::logInUnlinked($state);
             return;
         }
-        $isResumed = false;
-        $state->saveRememberedLogin(function (string $user, array $data) use ($tie, &$isResumed): void {
-            $isResumed = $this->storeLogin($tie, $user, $data);
-        });
+        $store = fn (string $user, array $data): bool => $this->storeLogin($cookie, $user, $data);
+        $isResumed = $state->idChange()->saveAutomaticLogin($store);
         try {
-            $this->extend($tie, $isResumed);
+            $this->links->linkUsedCookie($cookie, $this->responseCookie()?->getValue(), $isResumed);
         } catch (StoreException $e) {
             // An exception here would make the firewall remove its token, and so log the device out.
             $state->failure = $e->is('NOSESSION') ? null : $e;
@@ -93,7 +105,8 @@ final class RememberMe
 
     public function afterLogin(bool $hasPassword): void
     {
-        [$this->action, $this->used] = [$hasPassword ? FirewallAction::PasswordLogin : FirewallAction::Login, null];
+        $this->action = $hasPassword ? FirewallAction::PasswordLogin : FirewallAction::Login;
+        $this->used = null;
     }
 
     public function afterLogout(): void
@@ -101,48 +114,54 @@ final class RememberMe
         $this->action = FirewallAction::Logout;
     }
 
-    /** Stores the session, ties a new cookie to it, and ends the cookies that a login or logout has replaced. */
+    /** Stores the session, links a new cookie to it, and ends the cookies that a login or logout has replaced. */
     public function settle(): void
     {
-        [$cookie, $action, $this->action] = [$this->cookie(), $this->action, null];
-        $isNew = $cookie?->getValue() && $cookie !== $this->settled && $this->used === null;
-        if (!$isNew && $action === null) {
+        $action = $this->action;
+        $this->action = null;
+        $cookie = $this->responseCookie();
+        $hasNewCookie = $this->isNew($cookie);
+        if (!$hasNewCookie && $action === null) {
             return;
         }
-        $old = match (true) {
-            $cookie !== null => array_intersect_key($this->received, [$cookie->getName() => 0]),
-            default => $action === FirewallAction::PasswordLogin ? $this->received : [],
-        };
-        [$this->settled, $this->received] = [$cookie, array_diff_key($this->received, $old)];
-        $this->sent = $isNew ? null : $this->sent;
-        $isLogin = $action !== null && $action !== FirewallAction::Logout;
-        $this->save($isLogin ? $old : [], $isLogin && $isNew);
-        $session = $this->session();
-        try {
-            $this->replace($isNew ? new RememberCookie($cookie->getName(), $cookie->getValue()) : null, $old, $cookie);
-        } catch (StoreException $e) {
-            $e->is('NOSESSION', 'VERCONFLICT') || throw $e;
+        $replaced = $this->replacedCookies($cookie, $action);
+        $this->links->received = array_diff_key($this->links->received, $replaced);
+        $this->settled = $cookie;
+        if ($hasNewCookie) {
+            // The new cookie is sent only if its link succeeds.
+            $this->links->sent = null;
         }
-        foreach ($old as $tie) {
-            if ($tie->secret !== '' && $session->user === '') {
-                (new Remembered($session))->forget($tie->secret);
-            }
-            $tie->endOthers($session);
+        $isLogin = $action?->isLogin();
+        if ($isLogin) {
+            $this->saveSession(continued: $replaced, needsCurrentId: $hasNewCookie);
+        } else {
+            $this->saveSession(continued: [], needsCurrentId: false);
         }
-        if ($isLogin && $session->user !== '' && $session->id === $session->cookieId && !$session->login()->isLive()) {
-            error_log("Cloakroom: a login was not saved: the request's session has ended. " . RequestStart::ADVICE);
+        $this->updateLinks($cookie, $hasNewCookie, $replaced);
+        $this->links->endDevicesOf($replaced);
+        if ($isLogin) {
+            $this->warnIfLoginWasDropped();
         }
     }
 
-    /** Removes the cookies of an automatic login that another tab's login or renewal has overtaken. */
+    /**
+     * Removes the cookies of an automatic login from the response if another tab has since logged in or renewed the id,
+     * by the rule "a late response keeps the newer cookie".
+     */
     public function withdrawOutdated(Response $response): void
     {
-        $session = $this->session();
+        $session = $this->links->session();
         if ($session->id !== $session->resumedId || !$session->leavesCookie()) {
             return;
         }
-        $hasEnded = $this->sent?->owner && !$this->sent->handles($session->site);
-        $names = [session_name(), $hasEnded ? $this->sent->cookieName : null];
+        $names = [session_name()];
+        $sent = $this->links->sent;
+        if ($sent?->owner) {
+            $handles = $sent->handles($session->site);
+            if (!$handles) {
+                $names[] = $sent->cookieName;
+            }
+        }
         foreach ($response->headers->getCookies() as $cookie) {
             if (in_array($cookie->getName(), $names, true)) {
                 $response->headers->removeCookie($cookie->getName(), $cookie->getPath(), $cookie->getDomain());
@@ -150,183 +169,160 @@ final class RememberMe
         }
     }
 
+    /** Throws an AuthenticationException if the cookie is linked to a device that has ended. */
+    private function requireDevice(RememberCookie $cookie): void
+    {
+        if (!$cookie->isLinked()) {
+            return;
+        }
+        $handles = $cookie->handles($this->store->site);
+        if (!$handles) {
+            throw self::ended();
+        }
+    }
+
     /**
-     * Returns whether the cookie's session was resumed. Otherwise the login is stored in another session.
+     * Stores an automatic login. Returns whether the cookie's device was resumed, rather than another session used.
      *
      * @param array<mixed> $data
      */
-    private function storeLogin(RememberCookie $tie, string $user, array $data): bool
+    private function storeLogin(RememberCookie $cookie, string $user, array $data): bool
     {
-        $session = $this->session();
+        $session = $this->links->session();
         if ($user === $session->user) {
-            // The firewall is not the one whose user owns the session.
+            // The firewall is not the one whose user owns the session, so its login only adds a privilege.
             $session->renewal()->grant($data, $session->makeId($user));
             return false;
         }
-        $remembered = new Remembered($session);
-        if ($tie->secret !== '' && $user === $tie->owner && $remembered->resumeDevice($tie->secret, $user, $data)) {
-            return true;
+        $server = new Remembered($session);
+        if ($cookie->secret !== '' && $user === $cookie->owner) {
+            $isResumed = $server->resumeDevice($cookie->secret, $user, $data);
+            if ($isResumed) {
+                return true;
+            }
         }
-        $isTied = $tie->owner !== '';
-        if ($isTied && !$tie->handles($session->site)) {
-            throw self::ended();
-        }
-        $session->login()->replacesDevice = $user === $tie->owner;
-        // A revocation has spared a device that is still there.
-        $remembered->logInWithout($tie->value, $user, $data, $this->issued, static fn (): bool => $isTied);
+        // The cookie has no live secret. Its device may have been logged out since check().
+        $this->requireDevice($cookie);
+        $session->login()->replacesDevice = $user === $cookie->owner;
+        // A linked cookie overrules a revocation, because its device is still there, and so was spared.
+        $server->logInWithout($cookie->value, $user, $data, $this->issued, overrules: $cookie->isLinked(...));
         return false;
     }
 
     /** Stores the login of a custom authenticator. During a migration, revocations since its start apply to it. */
-    private function logInUnlinked(): void
+    private static function logInUnlinked(RequestState $state): void
     {
-        $state = $this->store->requestState();
-        $state->session->login()->authAt = $state->session->site->oldKeys?->takeover->since;
+        $login = $state->session->login();
+        $login->authAt = $state->session->site->oldKeys?->takeover->since;
         try {
             $state->saveLogin();
         } finally {
-            $state->session->login()->authAt = null;
+            $login->authAt = null;
         }
     }
 
-    /** Ties the cookie of an automatic login to the session, for as long as Symfony has renewed it. */
-    private function extend(RememberCookie $old, bool $isResumed): void
+    /** Whether Symfony has issued this cookie for a login, rather than deleted it or renewed it in an automatic one. */
+    private function isNew(?Cookie $cookie): bool
     {
-        [$session, $renewed] = [$this->session(), $this->cookie()?->getValue()];
-        // A token provider renews a cookie at most once a minute.
-        $isUnchanged = !$renewed && ($isResumed || $old->owner === '');
-        // The cookie of a firewall that does not own its device stays with that device, which another one resumes.
-        if ($isUnchanged || !in_array($old->owner, ['', $session->user], true)) {
-            return;
-        }
-        $cookie = new RememberCookie($old->cookieName, $renewed ?: $old->value, mark: $old->mark);
-        $kept = $isResumed ? $old->secret : $this->sharedSecret($old->cookieName) ?? $old->secret;
-        $this->linkCookie($cookie, $old->mark, static fn (Remembered $server, int $seconds) => $server
-            ->issue($seconds, $kept ?: null));
-        if ($session->user !== '') {
-            $this->received[$old->cookieName] = $this->sent;
-        }
-        if (!$isResumed && $session->user !== '') {
-            $old->endOthers($session);
-        }
+        return $cookie?->getValue() && $cookie !== $this->settled && $this->used === null;
     }
 
     /**
-     * Stores the session.
+     * Returns the request's cookies that end: the one that the response sets or deletes, or else all of them after a
+     * login with a password.
      *
-     * @param array<RememberCookie> $old the cookies whose device a login continues
+     * @return array<string, RememberCookie>
+     */
+    private function replacedCookies(?Cookie $cookie, ?FirewallAction $action): array
+    {
+        if ($cookie !== null) {
+            return array_intersect_key($this->links->received, [$cookie->getName() => 0]);
+        }
+        return $action === FirewallAction::PasswordLogin ? $this->links->received : [];
+    }
+
+    /**
+     * @param array<RememberCookie> $continued the cookies whose device a login continues
      * @param bool $needsCurrentId whether the login must give the session a new id if the request's is not current
      */
-    private function save(array $old, bool $needsCurrentId): void
+    private function saveSession(array $continued, bool $needsCurrentId): void
     {
         $state = $this->store->requestState();
         if (!$state?->open) {
             return;
         }
-        $session = $state->session;
-        $session->login()->secrets = array_values(array_filter(array_column($old, 'secret')));
+        $state->session->login()->secrets = array_values(array_filter(array_column($continued, 'secret')));
         $state->save();
-        // Symfony keeps the id when the same user logs in again, but only the current id gets a secret. The logins of
-        // other firewalls must not be copied from a session that may have ended.
-        $isStale = $needsCurrentId && $session->user !== '' && $session->id === $session->cookieId
-            && count(Tokens::logins($state->stored)) === 1 && !$session->site->current($session->id, $session->user);
-        if ($isStale) {
+        if ($needsCurrentId) {
+            self::reauthIfStale($state);
+        }
+    }
+
+    /**
+     * Symfony keeps the id when the same user logs in again. If another request has renewed or ended that id meanwhile,
+     * the new cookie could get no secret, so the login needs an id of its own.
+     */
+    private static function reauthIfStale(RequestState $state): void
+    {
+        $session = $state->session;
+        if ($session->user === '' || $session->id !== $session->cookieId) {
+            return;
+        }
+        // The logins of other firewalls must not be copied from a session that may have ended.
+        if (count(Tokens::logins($state->stored)) !== 1) {
+            return;
+        }
+        $latest = $session->site->current($session->id, $session->user);
+        if ($latest === null) {
             $session->login()->allow();
-            $state->reauth();
+            $state->idChange()->reauth();
         }
     }
 
-    /**
-     * Ends the marks of the `$old` cookies, and their secret unless another firewall shares it. Ties the new cookie.
-     *
-     * @param array<RememberCookie> $old
-     */
-    private function replace(?RememberCookie $new, array $old, ?Cookie $cookie): void
+    /** @param array<string, RememberCookie> $replaced */
+    private function updateLinks(?Cookie $cookie, bool $isNew, array $replaced): void
     {
-        $session = $this->session();
-        $shared = $this->sharedSecret('');
-        $getSecret = static fn (Remembered $server, int $seconds): ?string => $shared === null
-            ? $server->replace($seconds, array_column($old, 'secret'))
-            : $server->issue($seconds, $shared);
-        if ($new !== null) {
-            $this->linkCookie($new, $old[$new->cookieName]->mark ?? '', $getSecret);
+        try {
+            if ($isNew) {
+                $this->links->linkNewCookie(new RememberCookie($cookie->getName(), $cookie->getValue()), $replaced);
+            } else {
+                $names = $cookie === null ? array_keys($replaced) : [$cookie->getName()];
+                $this->links->unlinkCookies($names, $replaced);
+            }
+        } catch (StoreException $e) {
+            // Another request has renewed or ended the session. A new cookie then has no link, and is not sent.
+            $e->throwUnless('NOSESSION', 'VERCONFLICT');
+        }
+    }
+
+    /** A login of the session's own user keeps the id, and so is lost if another request has logged that user out. */
+    private function warnIfLoginWasDropped(): void
+    {
+        $session = $this->links->session();
+        if ($session->user === '' || $session->id !== $session->cookieId) {
             return;
         }
-        $names = $cookie ? [$cookie->getName()] : array_keys($old);
-        if ($names && $session->user !== '' && ($old || $session->user === $session->userRead)) {
-            foreach ($names as $name) {
-                (new RememberCookie("$name", ''))->markSession($session);
-            }
-            $getSecret(new Remembered($session), self::secondsFor($this->received));
+        $isLive = $session->login()->isLive();
+        if (!$isLive) {
+            error_log("Cloakroom: a login was not saved: the request's session has ended. " . RequestStart::ADVICE);
         }
-    }
-
-    /** Returns the secret in the cookie of another firewall than that of `$name`, if it has the session's user. */
-    private function sharedSecret(string $name): ?string
-    {
-        $isShared = fn (RememberCookie $tie): bool => $tie->cookieName !== $name && $tie->owner === $this->session()->user;
-        return current(array_filter(array_column(array_filter($this->received, $isShared), 'secret'))) ?: null;
-    }
-
-    /**
-     * Gives a cookie the session's secret, and a mark unless it has one.
-     *
-     * @param string $oldMark the mark of the cookie that it replaces
-     * @param \Closure(Remembered, int): ?string $getSecret gets the seconds for which the session must last
-     */
-    private function linkCookie(RememberCookie $cookie, string $oldMark, \Closure $getSecret): void
-    {
-        [$session, $state] = [$this->session(), $this->store->requestState()];
-        if ($session->user === '') {
-            // The firewall is stateless or does not own the session, unless its login has already ended.
-            $isLoggedIn = !$this->request->attributes->has(Tokens::KEY) || Tokens::logins($state->stored ?? []);
-            if ($isLoggedIn && $cookie->mark === '') {
-                $this->sent = $cookie;
-                error_log(Remembered::UNLINKED_WARNING . ': its firewall is stateless, or does not own the session');
-            }
-            return;
-        }
-        // The cookies of other firewalls must not outlast the session either.
-        [$server, $seconds] = [new Remembered($session), self::secondsFor([$cookie, ...$this->received])];
-        $secret = $getSecret($server, $seconds) ?? '';
-        if ($server->isUnavailable && $seconds > $session->lifetime()) {
-            // Without a secret, the session itself must last as long as the cookie.
-            $session->chooseLifetime($seconds);
-            $_SESSION[Bags::REMEMBERED] = true;
-        }
-        // Twins get the same mark.
-        $mark = $cookie->mark ?: substr(hash('sha256', "$secret $session->id $oldMark"), 0, 32);
-        $tie = new RememberCookie($cookie->cookieName, $cookie->value, $session->user, $mark, $secret);
-        $tie->markSession($session);
-        $this->sent = $tie;
-    }
-
-    private function session(): Session
-    {
-        return $this->store->requestState()->session ?? new Session($this->store->site);
     }
 
     /** Returns the cookie that Symfony's handler has set or deleted. */
-    private function cookie(): ?Cookie
+    private function responseCookie(): ?Cookie
     {
         return $this->request->attributes->get(ResponseListener::COOKIE_ATTR_NAME);
     }
 
-    /** @param array<RememberCookie> $links */
-    private static function secondsFor(array $links): int
-    {
-        return max([0, ...array_map(static fn (RememberCookie $tie): int => $tie->expires() - time(), array_values($links))]);
-    }
-
     /** Only the signature handler signs a cookie's expiry, from which its time of issue follows. */
-    private static function issueTime(RememberCookie $tie, RememberMeAuthenticator $authenticator): int
+    private static function issueTime(RememberCookie $cookie, RememberMeAuthenticator $authenticator): int
     {
         $handler = self::property(RememberMeAuthenticator::class, 'rememberMeHandler', $authenticator);
         if (!$handler instanceof SignatureRememberMeHandler) {
             return Remembered::EARLIEST;
         }
         $lifetime = self::property(AbstractRememberMeHandler::class, 'options', $handler)['lifetime'];
-        return max(Remembered::EARLIEST, 1000 * min(time(), $tie->expires() - $lifetime));
+        return max(Remembered::EARLIEST, 1000 * min(time(), $cookie->expires() - $lifetime));
     }
 
     /** Reads a setting for which Symfony has no getter. */

@@ -8,8 +8,10 @@ use Cloakroom\Internal\RequestStart;
 use Cloakroom\SessionHandler;
 use Cloakroom\StoreException;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
+use Symfony\Component\HttpFoundation\Cookie;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\RequestStack;
+use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\HttpKernel\Event\RequestEvent;
 use Symfony\Component\HttpKernel\Event\ResponseEvent;
 use Symfony\Component\HttpKernel\KernelEvents;
@@ -26,16 +28,17 @@ use Symfony\Component\Security\Http\Event\LoginSuccessEvent;
 use Symfony\Component\Security\Http\Event\LogoutEvent;
 use Symfony\Component\Security\Http\RememberMe\ResponseListener;
 
-/** Reports firewall logins to the handler, and ties each `remember_me` cookie to its device, so both end together. */
+/** Reports firewall logins to the handler, and links each `remember_me` cookie to its device, so both end together. */
 final class SecurityListener implements EventSubscriberInterface
 {
-    /** The name of the request attribute that holds the request's RememberMe. */
+    /** The request attributes for its RememberMe and its CookieLinks. An ordinary page needs at most the latter. */
     private const REMEMBER_ME = '_cloakroom_remember_me';
+    private const LINKS = '_cloakroom_cookie_links';
 
     private readonly Cipher $cipher;
 
     /**
-     * @param string $secret encrypts the cookie, so that nobody can remove its tie to the device
+     * @param string $secret encrypts the cookie, so that nobody can remove its link to the device
      * @param list<?string> $previousSecrets earlier values of `$secret`, whose cookies stay valid
      */
     public function __construct(
@@ -90,7 +93,7 @@ final class SecurityListener implements EventSubscriberInterface
             $parts = $this->cipher->decrypt($value);
             if ($parts) {
                 $request->cookies->set("$name", $parts[0]);
-                $this->rememberMe($request)->received[$name] = new RememberCookie("$name", ...$parts);
+                $this->links($request)->received[$name] = new RememberCookie("$name", ...$parts);
             } else {
                 // The cookie has another secret. In Symfony 5.4, a token provider's handler would fail the request.
                 $request->cookies->remove("$name");
@@ -111,7 +114,8 @@ final class SecurityListener implements EventSubscriberInterface
     /** Stores a `remember_me` login before the firewall accepts it, so that the server can reject it. */
     public function refuseBlockedUser(AuthenticationSuccessEvent $event): void
     {
-        [$token, $request] = [$event->getAuthenticationToken(), $this->requests->getMainRequest()];
+        $token = $event->getAuthenticationToken();
+        $request = $this->requests->getMainRequest();
         $key = $request?->attributes->get(Tokens::KEY);
         if (!$token instanceof RememberMeToken || !$key) {
             return;
@@ -135,10 +139,11 @@ final class SecurityListener implements EventSubscriberInterface
         $this->allowLogin();
         $isStateful = $this->requests->getMainRequest()?->attributes->has(Tokens::KEY);
         if ($isStateful && !$event->getAuthenticatedToken() instanceof RememberMeToken) {
-            $this->rememberMe()->afterLogin($event->getPassport()->hasBadge(PasswordCredentials::class));
+            $this->rememberMe()->afterLogin(hasPassword: $event->getPassport()->hasBadge(PasswordCredentials::class));
         }
     }
 
+    /** Lets later renewals take effect again, now that Symfony's own renewal after an automatic login is over. */
     public function afterRenewal(): void
     {
         $state = $this->store->requestState();
@@ -150,7 +155,8 @@ final class SecurityListener implements EventSubscriberInterface
     /** Keeps Symfony from deleting a `remember_me` cookie that was only ignored. */
     public function onFailure(LoginFailureEvent $event): void
     {
-        if ($this->requests->getMainRequest()?->attributes->get(self::REMEMBER_ME)?->takeIgnored()) {
+        $isIgnored = $this->requests->getMainRequest()?->attributes->get(self::REMEMBER_ME)?->takeIgnored();
+        if ($isIgnored) {
             $event->stopPropagation();
         }
     }
@@ -164,31 +170,28 @@ final class SecurityListener implements EventSubscriberInterface
     {
         $request = $event->getRequest();
         $cookie = $request->attributes->get(ResponseListener::COOKIE_ATTR_NAME);
-        if (!$event->isMainRequest() || (!$cookie && !$request->attributes->has(self::REMEMBER_ME))) {
+        // The firewall has set or deleted a cookie, or has had a login or logout.
+        $hasActed = $cookie || $request->attributes->has(self::REMEMBER_ME);
+        $hasLinkedCookie = $request->attributes->has(self::LINKS);
+        if (!$event->isMainRequest() || (!$hasActed && !$hasLinkedCookie)) {
             return;
         }
-        // Without a session cookie, the firewall does not expect a stored token, and so leaves it there at a logout.
-        $key = $this->store->requestState()?->open ? $request->attributes->get(Tokens::KEY) : null;
-        if ($key && !$request->hasPreviousSession() && $this->tokens->getToken() === null) {
-            $request->getSession()->remove($key);
+        $this->removeLeftoverToken($request);
+        if (!$hasActed) {
+            return;
         }
         try {
             $this->rememberMe($request)->settle();
         } catch (StoreException $e) {
-            // Defer the error to the save, which closes the session before it throws.
             $state = $this->store->requestState();
-            $state?->open || throw $e;
+            if (!$state?->open) {
+                throw $e;
+            }
+            // Defer the error to the save, which closes the session before it throws.
             $state->failure = $e;
         }
-        if (!$cookie?->getValue()) {
-            return;
-        }
-        [$headers, $tie] = [$event->getResponse()->headers, $this->rememberMe($request)->sent];
-        if ($tie === null) {
-            $headers->removeCookie($cookie->getName(), $cookie->getPath(), $cookie->getDomain());
-        } elseif ($tie->owner !== '') {
-            $value = $this->cipher->encrypt($cookie->getValue(), $tie->owner, $tie->mark, $tie->secret);
-            $headers->setCookie($cookie->withValue($value));
+        if ($cookie?->getValue()) {
+            $this->addLink($event->getResponse(), $cookie, $this->links($request)->sent);
         }
     }
 
@@ -197,6 +200,26 @@ final class SecurityListener implements EventSubscriberInterface
         if ($event->isMainRequest()) {
             $this->store->requestStart = null;
             $event->getRequest()->attributes->get(self::REMEMBER_ME)?->withdrawOutdated($event->getResponse());
+        }
+    }
+
+    /** Without a session cookie, the firewall does not expect a stored token, and so leaves it there at a logout. */
+    private function removeLeftoverToken(Request $request): void
+    {
+        $key = $this->store->requestState()?->open ? $request->attributes->get(Tokens::KEY) : null;
+        if ($key && !$request->hasPreviousSession() && $this->tokens->getToken() === null) {
+            $request->getSession()->remove($key);
+        }
+    }
+
+    /** Replaces Symfony's cookie in the response by its linked form. Removes it if it must not be sent. */
+    private function addLink(Response $response, Cookie $cookie, ?RememberCookie $sent): void
+    {
+        if ($sent === null) {
+            $response->headers->removeCookie($cookie->getName(), $cookie->getPath(), $cookie->getDomain());
+        } elseif ($sent->isLinked()) {
+            $value = $this->cipher->encrypt($cookie->getValue(), $sent->owner, $sent->mark, $sent->secret);
+            $response->headers->setCookie($cookie->withValue($value));
         }
     }
 
@@ -216,7 +239,8 @@ final class SecurityListener implements EventSubscriberInterface
         if (!$request || $this->store->requestState()?->open === false) {
             return;
         }
-        [$token, $key] = [$this->tokens->getToken(), $request->attributes->get(Tokens::KEY)];
+        $token = $this->tokens->getToken();
+        $key = $request->attributes->get(Tokens::KEY);
         if ($token?->getUser() && $key) {
             $request->getSession()->set($key, serialize($token));
             $this->rememberMe()->settle();
@@ -227,8 +251,17 @@ final class SecurityListener implements EventSubscriberInterface
     {
         $request ??= $this->requests->getMainRequest() ?? new Request();
         if (!$request->attributes->has(self::REMEMBER_ME)) {
-            $request->attributes->set(self::REMEMBER_ME, new RememberMe($this->store, $request));
+            $rememberMe = new RememberMe($this->store, $request, $this->links($request));
+            $request->attributes->set(self::REMEMBER_ME, $rememberMe);
         }
         return $request->attributes->get(self::REMEMBER_ME);
+    }
+
+    private function links(Request $request): CookieLinks
+    {
+        if (!$request->attributes->has(self::LINKS)) {
+            $request->attributes->set(self::LINKS, new CookieLinks($this->store, $request));
+        }
+        return $request->attributes->get(self::LINKS);
     }
 }

@@ -25,7 +25,11 @@ final class Tokens
     {
         $logins = array_filter(self::logins($fields));
         ksort($logins);
-        $login = $logins[self::PREFIX . ($firewall ?? 'main')] ?? ($firewall === null ? reset($logins) : null);
+        if ($firewall === null) {
+            $login = $logins[self::PREFIX . 'main'] ?? reset($logins);
+        } else {
+            $login = $logins[self::PREFIX . $firewall] ?? null;
+        }
         return $login ? explode(' ', $login, 2)[1] : null;
     }
 
@@ -63,7 +67,8 @@ final class Tokens
     public static function keepAfterFailedRead(): void
     {
         foreach (debug_backtrace(0, self::SEARCHED_FRAMES) as $frame) {
-            if (($event = $frame['args'][0] ?? null) instanceof RequestEvent) {
+            $event = $frame['args'][0] ?? null;
+            if ($event instanceof RequestEvent) {
                 $event->getRequest()->attributes->remove(self::KEY);
             }
         }

@@ -1,0 +1,218 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Symfony;
+
+use Cloakroom\Internal\Remembered;
+use Cloakroom\Internal\Session;
+use Cloakroom\SessionHandler;
+use Symfony\Component\HttpFoundation\Request;
+
+/**
+ * @internal Links a request's `remember_me` cookies to its session, and unlinks them. RememberMe decides when.
+ *
+ * Each firewall has its own cookie. All of them share the device's secret, but each has its own mark: see
+ * RememberCookie.
+ */
+final class CookieLinks
+{
+    /** @var array<string, RememberCookie> The linked cookies that the browser has and keeps, by name. */
+    public array $received = [];
+    /** The cookie that the response sets, with its link. If this is null, the cookie must not be sent. */
+    public ?RememberCookie $sent = null;
+
+    public function __construct(private readonly SessionHandler $store, private readonly Request $request)
+    {
+    }
+
+    /**
+     * Links the cookie that a login has issued. The secrets of the cookies that it replaces end, unless the cookie of
+     * another firewall still needs the device's secret.
+     *
+     * @param array<string, RememberCookie> $replaced
+     */
+    public function linkNewCookie(RememberCookie $cookie, array $replaced): void
+    {
+        $oldMark = $replaced[$cookie->cookieName]->mark ?? '';
+        $this->linkCookie($cookie, $oldMark, $this->sharedSecret(), $replaced);
+    }
+
+    /**
+     * Links the cookie of an automatic login to the session, for as long as Symfony has renewed it.
+     *
+     * @param string|null $renewed the cookie's new value, if it has one
+     * @param bool $isResumed whether the session is the one to which `$old` was linked
+     */
+    public function linkUsedCookie(
+        RememberCookie $old,
+        #[\SensitiveParameter] ?string $renewed,
+        bool $isResumed,
+    ): void {
+        $session = $this->session();
+        // A token provider renews a cookie at most once a minute.
+        if (!$renewed && ($isResumed || !$old->isLinked())) {
+            return;
+        }
+        // The cookie of a firewall that does not own its device stays with that device, which another one resumes.
+        if ($old->isLinked() && $old->owner !== $session->user) {
+            return;
+        }
+        $cookie = new RememberCookie($old->cookieName, $renewed ?: $old->value, mark: $old->mark);
+        $this->linkCookie($cookie, $old->mark, $this->secretToKeep($old, $isResumed));
+        if ($session->user === '') {
+            return;
+        }
+        $this->received[$old->cookieName] = $this->sent;
+        if (!$isResumed) {
+            $old->endOthers($session);
+        }
+    }
+
+    /**
+     * Ends cookies whose session goes on, as after a logout at one of several firewalls. Their marks are removed, and
+     * their secret ends unless the cookie of another firewall still needs it.
+     *
+     * @param list<string|int> $names
+     * @param array<string, RememberCookie> $replaced those of these cookies that came with the request
+     */
+    public function unlinkCookies(array $names, array $replaced): void
+    {
+        $session = $this->session();
+        if (!$names || $session->user === '') {
+            return;
+        }
+        $isNewDevice = !$replaced && $session->user !== $session->userRead;
+        if ($isNewDevice) {
+            return;
+        }
+        $shared = $this->sharedSecret();
+        foreach ($names as $name) {
+            (new RememberCookie("$name", ''))->markSession($session);
+        }
+        // If no cookie is left, this asks for 0 seconds, which only ends the secret.
+        self::getSecret(new Remembered($session), self::secondsFor($this->received), $shared, $replaced);
+    }
+
+    /**
+     * Ends the other sessions to which replaced cookies are linked, so that no copy of such a cookie logs in.
+     *
+     * @param array<RememberCookie> $replaced
+     */
+    public function endDevicesOf(array $replaced): void
+    {
+        $session = $this->session();
+        foreach ($replaced as $cookie) {
+            if ($cookie->secret !== '' && $session->user === '') {
+                (new Remembered($session))->forget($cookie->secret);
+            }
+            $cookie->endOthers($session);
+        }
+    }
+
+    /** Returns the request's session, or an empty one if it has started none. */
+    public function session(): Session
+    {
+        return $this->store->requestState()->session ?? new Session($this->store->site);
+    }
+
+    /**
+     * Gives a cookie the session's secret, and a mark unless it has one. The result is `$sent`.
+     *
+     * @param string $oldMark the mark of the cookie that it replaces
+     * @param string|null $kept the secret to extend, or null for a new one
+     * @param array<RememberCookie> $replaced the cookies from whose secrets a new one must differ
+     */
+    private function linkCookie(
+        RememberCookie $cookie,
+        string $oldMark,
+        #[\SensitiveParameter] ?string $kept,
+        array $replaced = [],
+    ): void {
+        $session = $this->session();
+        if ($session->user === '') {
+            $this->sendUnlinked($cookie);
+            return;
+        }
+        $server = new Remembered($session);
+        // The cookies of other firewalls must not outlast the session either.
+        $seconds = self::secondsFor([$cookie, ...$this->received]);
+        $secret = self::getSecret($server, $seconds, $kept, $replaced) ?? '';
+        if ($server->isUnavailable && $seconds > $session->lifetime()) {
+            // Without a secret, the session itself must last as long as the cookie.
+            $session->chooseLifetime($seconds);
+            $_SESSION[Bags::REMEMBERED] = true;
+        }
+        // The mark is not random, so that both requests of a duplicate login compute the same one.
+        $mark = $cookie->mark ?: substr(hash('sha256', "$secret $session->id $oldMark"), 0, 32);
+        $linked = new RememberCookie($cookie->cookieName, $cookie->value, $session->user, $mark, $secret);
+        $linked->markSession($session);
+        $this->sent = $linked;
+    }
+
+    /**
+     * Handles a cookie whose session has no user. If its firewall is stateless or does not own the session, it is sent
+     * without a link. If its login has already ended, or it has had a link before, it is not.
+     */
+    private function sendUnlinked(RememberCookie $cookie): void
+    {
+        $isStateless = !$this->request->attributes->has(Tokens::KEY);
+        $isLoggedIn = $isStateless || Tokens::logins($this->store->requestState()->stored ?? []);
+        if ($isLoggedIn && $cookie->mark === '') {
+            $this->sent = $cookie;
+            error_log(Remembered::UNLINKED_WARNING . ': its firewall is stateless, or does not own the session');
+        }
+    }
+
+    /** Returns the secret that an automatic login extends, or null if it needs a new one. */
+    private function secretToKeep(RememberCookie $old, bool $isResumed): ?string
+    {
+        $own = $old->secret ?: null;
+        if ($isResumed) {
+            return $own;
+        }
+        return $this->sharedSecret(except: $old->cookieName) ?? $own;
+    }
+
+    /** Returns the secret in a cookie that the browser keeps, if that cookie's device has the session's user. */
+    private function sharedSecret(?string $except = null): ?string
+    {
+        foreach ($this->received as $cookie) {
+            if ($cookie->cookieName !== $except && $cookie->owner === $this->session()->user && $cookie->secret) {
+                return $cookie->secret;
+            }
+        }
+        return null;
+    }
+
+    /**
+     * Extends the secret `$kept`, or else gets one that none of the replaced cookies has.
+     *
+     * @param array<RememberCookie> $replaced
+     */
+    private static function getSecret(
+        Remembered $server,
+        int $seconds,
+        #[\SensitiveParameter] ?string $kept,
+        array $replaced,
+    ): ?string {
+        if ($kept !== null) {
+            return $server->issue($seconds, $kept);
+        }
+        return $server->replace($seconds, array_column($replaced, 'secret'));
+    }
+
+    /**
+     * Returns the seconds until the last of the cookies expires.
+     *
+     * @param array<RememberCookie> $cookies
+     */
+    private static function secondsFor(array $cookies): int
+    {
+        $seconds = 0;
+        foreach ($cookies as $cookie) {
+            $seconds = max($seconds, $cookie->expires() - time());
+        }
+        return $seconds;
+    }
+}
