@@ -17,7 +17,7 @@ from ._errors import Error, RefreshPending, warn
 from ._redis_py import CLIENT_ERRORS
 from ._replies import named, text, texts
 from ._send import send
-from ._wire import Plan, Arg, option
+from ._wire import Arg, Plan, option
 
 Headers = list[tuple[str, str]]
 

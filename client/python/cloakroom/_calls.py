@@ -11,7 +11,7 @@ from ._errors import WrongDevice
 from ._presented import presented_tokens
 from ._replies import Device, Ended, Friend, FriendCounts, FriendState, Page, Session, User
 from ._updates import Rules, Update, request_sessions
-from ._wire import Awaiting, Blocking, Plan, Planning, Sender, Arg, call, listed, option, paired
+from ._wire import Arg, Awaiting, Blocking, Plan, Planning, Sender, call, listed, option, paired
 
 Id = str | int
 Fields = Mapping[str, Arg]

@@ -16,7 +16,7 @@ from ._errors import warn
 from ._own_clients import copy_client
 from ._redis_py import NO_PERMISSION
 from ._replies import VALID_UNTIL, named
-from ._wire import Awaiting, Arg, without_blocking
+from ._wire import Arg, Awaiting, without_blocking
 
 Reason = Literal["ended", "reauth", "unavailable"]
 # A framework's own check of many sessions. For each, it returns a reason to close, or None.

@@ -10,7 +10,7 @@ from . import _clock
 from ._codec import Data
 from ._errors import log
 from ._store import Store
-from ._wire import Plan, Arg
+from ._wire import Arg, Plan
 
 Lifetime = int | datetime | None  # Seconds, a fixed expiry time, or None for the policy's default.
 

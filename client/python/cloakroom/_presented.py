@@ -13,7 +13,7 @@ from typing import NamedTuple
 from ._errors import Replaced
 from ._replies import named, text
 from ._send import send
-from ._wire import Plan, Arg
+from ._wire import Arg, Plan
 
 
 class Contents(NamedTuple):

@@ -6,7 +6,7 @@ from typing import Any
 
 from ._compat.detection import refuses_option
 from ._redis_py import CLIENT_ERRORS, LOST, TRY_AGAIN
-from ._wire import PAUSE, Arg, Plan
+from ._wire import Arg, PAUSE, Plan
 
 Command = Callable[..., Plan[Any]]  # Sends a command, with any further options as its arguments.
 

@@ -17,7 +17,7 @@ from ._redis_py import CLIENT_ERRORS, NO_PERMISSION
 from ._replies import VALID_UNTIL, Device, named
 from ._send import send
 from ._store import Store, is_profile_of
-from ._wire import Plan, Sender, Arg, listed, paired
+from ._wire import Arg, Plan, Sender, listed, paired
 
 _SIGNS_OF_A_STORE = {EXPIRES, MAX_AGE, REPLACED, VALID_UNTIL, "_auth_user_id", "_user_id"}
 _SESSIONS_MAX = 8  # How many session objects are tracked per request.

@@ -14,9 +14,9 @@ from . import _clock
 from ._checker import Checker, Reason, Watched, check_command
 from ._devices import DeviceCalls, Devices
 from ._errors import Replaced, log, warn
-from ._socket_access import SocketAccess
 from ._replies import text
 from ._send import send
+from ._socket_access import SocketAccess
 from ._wire import Awaiting, Blocking, Plan, Sender, call
 
 OnEnd = Callable[[Reason], object]

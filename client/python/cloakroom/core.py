@@ -1,5 +1,8 @@
 """Sessions for any framework: open one from the request's cookie, and commit it before the
-response. Logins are explicit calls."""
+response. Logins are explicit calls.
+
+This is the public face of RequestSession, in _core.py. It adds the data and the cookie's lifetime.
+"""
 
 import asyncio
 import contextlib
@@ -206,6 +209,7 @@ class _Session(DeviceCalls):
     def logout(self, *, keep_data: bool = False) -> Plan[None]:
         """Logs the user out. With `keep_data`, the data remains in an anonymous session."""
         if keep_data and not self._core.refused_token:
+            # If the session has ended meanwhile, there is no data to keep, so go on below.
             with contextlib.suppress(NoSession):
                 yield from self._write(self._core.log_out, "", self._private)
                 if self._user_in_stored_data:  # Reloading the data drops the user's key.
@@ -325,6 +329,8 @@ class _Session(DeviceCalls):
 
     def _write(self, operation: Callable[[Data], Plan[None]], user: str,
                private: Data) -> Plan[None]:
+        """Passes the data to an operation of the core. The core sees a login or logout if `user`
+        is not the session's user."""
         data = self._data_with(private) | {_USER: user}
         yield from operation(data)
         self._private = private

@@ -96,7 +96,7 @@ class Session(AsyncSession, dict[str, Any]):
         """Saves a login or logout made through the data. Returns whether the id changed."""
         core = self._core
         if self.get(LOGIN_KEY) and self._uses_login_key() and core.changes_key(LOGIN_KEY, self):
-            core.ignore_request_cookie()
+            core.ignore_request_cookie()  # This is a login, so even a late request may store it.
         if not self._changes_login_key():
             return (yield from super()._save_user())
         if not is_profile_of(self.get(LOGIN_KEY), core.user):

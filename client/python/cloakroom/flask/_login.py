@@ -121,10 +121,11 @@ class RememberMe:
         return response
 
     def logged_in(self) -> None:
+        """Stores the login within `login_user`, where the view can still catch a refusal."""
         session = self._session
         had_restarted = self._browser_has_restarted
         if session._core.names_new_user(session) and session.get("_remember") != "set":
-            session.pop(REMEMBER, None)
+            session.pop(REMEMBER, None)  # A new user does not inherit "remember me".
         self._apply_remember_flag()
         self._browser_has_restarted = False
         try:

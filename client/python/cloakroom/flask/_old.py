@@ -11,7 +11,7 @@ from .._calls import Cloakroom
 from .._codec import Data
 from .._markers import MARKER_PREFIX
 from .._redis_py import ERROR_REPLIES
-from .._wire import Client, Arg
+from .._wire import Arg, Client
 
 
 class FlaskSessionKeys:
