@@ -19,7 +19,7 @@ const (
 // call runs a command, and repeats it after a failure where that is safe. A nil reply is no error.
 // An argument can be a nested []any, or an [optional].
 func (s *Store) call(ctx context.Context, args ...any) (any, error) {
-	attempts := attempts{command: args[0].(string)}
+	attempts := retryState{command: args[0].(string)}
 	for {
 		cmd := redis.NewCmd(ctx, flatten(make([]any, 0, 16), args, attempts.omitted)...)
 		err := s.client.Process(ctx, sentOnce{Cmd: cmd})
@@ -48,38 +48,38 @@ func (s *Store) call(ctx context.Context, args ...any) (any, error) {
 	}
 }
 
-// attempts is what call remembers between the attempts to run one command.
-type attempts struct {
+// retryState is what call remembers between the attempts to run one command.
+type retryState struct {
 	command    string
 	omitted    []string  // the options that the next attempt leaves out
 	giveUpAt   time.Time // zero until the first failure
 	mayHaveRun bool      // whether the reply to an earlier attempt was lost
 }
 
-func (a *attempts) omit(option string) {
-	a.omitted = append(a.omitted, option)
+func (r *retryState) omit(option string) {
+	r.omitted = append(r.omitted, option)
 }
 
 // recordFailure prepares the next attempt.
-func (a *attempts) recordFailure(failure failureKind) {
-	if a.giveUpAt.IsZero() {
-		a.giveUpAt = time.Now().Add(retryPeriod)
+func (r *retryState) recordFailure(failure failureKind) {
+	if r.giveUpAt.IsZero() {
+		r.giveUpAt = time.Now().Add(retryPeriod)
 	}
 	if failure != failureUncertain {
 		return
 	}
-	a.mayHaveRun = true
-	if a.command == "SESSION.ROTATE" {
+	r.mayHaveRun = true
+	if r.command == "SESSION.ROTATE" {
 		// The server may have replaced the id before its reply was lost. It accepts the same
 		// rotation again and applies it only once, but with NOREUSE it would refuse the old id.
 		// See the rule "a lost reply logs nobody out".
-		a.omit("NOREUSE")
+		r.omit("NOREUSE")
 	}
 }
 
 // mayRepeat reports whether the command can be sent again after such a failure.
-func (a *attempts) mayRepeat(failure failureKind) bool {
-	if time.Now().After(a.giveUpAt) {
+func (r *retryState) mayRepeat(failure failureKind) bool {
+	if time.Now().After(r.giveUpAt) {
 		return false
 	}
 	switch failure {
@@ -87,15 +87,15 @@ func (a *attempts) mayRepeat(failure failureKind) bool {
 		return true
 	case failureUncertain:
 		// A second INCR would count twice, and a second REVOKE could end a later login.
-		return a.command != "SESSION.INCR" && a.command != "SESSION.REVOKE"
+		return r.command != "SESSION.INCR" && r.command != "SESSION.REVOKE"
 	default:
 		return false
 	}
 }
 
 // result returns the command's result, given the reply to its last attempt.
-func (a *attempts) result(reply any) any {
-	if a.mayHaveRun && a.command == "SESSION.DESTROY" {
+func (r *retryState) result(reply any) any {
+	if r.mayHaveRun && r.command == "SESSION.DESTROY" {
 		// If the attempt whose reply was lost has ended the session, the last one has counted 0.
 		// The caller would conclude that another request had ended it.
 		return int64(1)

@@ -109,12 +109,12 @@ func (s *Session) newCookie() *http.Cookie {
 	cookie := s.manager.options.Cookie
 	cookie.Value = s.newCookieValue()
 	cookie.Expires = time.Time{}
-	lifetime := s.lifetime()
+	l := s.lifetime()
 	switch {
 	case cookie.Value == "":
 		cookie.MaxAge = -1
-	case lifetime.isPersistent:
-		cookie.MaxAge = int(lifetime.cookieSeconds())
+	case l.isPersistent:
+		cookie.MaxAge = int(l.cookieSeconds())
 	default:
 		cookie.MaxAge = 0
 	}

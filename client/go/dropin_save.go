@@ -46,7 +46,8 @@ func (r *dropInRequest[K]) save(ctx context.Context, id string, fields Fields, t
 		save.changes = d.diff(save.base.fields, fields)
 	}
 
-	switch d.classifySave(save) {
+	kind := d.classifySave(save)
+	switch kind {
 	case saveCreate:
 		return r.create(ctx, save)
 	case saveLogin:
@@ -54,11 +55,12 @@ func (r *dropInRequest[K]) save(ctx context.Context, id string, fields Fields, t
 	case saveEndLogin:
 		return r.endLogin(ctx, save)
 	default:
+		invariant(kind == saveMerge, "each kind of save has a case")
 		return r.merge(ctx, save)
 	}
 }
 
-// classifySave sends no command.
+// classifySave decides what a save does, before anything is sent.
 func (d *DropIn[K]) classifySave(save *pendingSave) saveKind {
 	switch {
 	case save.base == nil:

@@ -132,20 +132,20 @@ func (s *Store) readOldSession(ctx context.Context, id string) (*oldSession, err
 	return &oldSession{id: id, data: []byte(asString(data)), ttlSeconds: min(ttl, secondsMax)}, nil
 }
 
-// markers are the names of a plain key and of an empty session, each of which shows that an id has
-// migrated.
+// migrationMarkers are the names of a plain key and of an empty session, each of which shows that
+// an id has migrated.
 //
 // With Keep, the old key outlives the migration. If the new session then ends, the browser's next
 // request would migrate the key again and undo the logout. There are two markers, because a session
 // outlasts FLUSHDB, and a key outlasts the eviction of sessions.
-type markers struct {
+type migrationMarkers struct {
 	key       string
 	sessionID string
 }
 
-func (s *Store) markersOf(id string) markers {
+func (s *Store) markersOf(id string) migrationMarkers {
 	hash := hex.EncodeToString(hashOf(s.namespace + " " + id))
-	return markers{key: "cloakroom:moved:" + hash, sessionID: "cloakroom.moved.~" + hash}
+	return migrationMarkers{key: "cloakroom:moved:" + hash, sessionID: "cloakroom.moved.~" + hash}
 }
 
 // hasMigrated reports whether either marker exists.
