@@ -177,16 +177,15 @@ module Cloakroom
       #
       # If another request has logged the session out meanwhile, the write raises Gone. By the rule "what has ended
       # stays ended", this request's changes are then dropped, and it responds as usual but without a cookie. A login
-      # must not be lost silently, so in that case the error fails the request.
+      # with a credential starts a new session instead. If a login does raise Gone, the error fails the request.
       def write(data)
         Invariant.check(committing?, "only the commit writes the session for a response")
         @written = data
         logins.prepare_save(data, keep_empty: @id_was_seen)
-        update_defer_option unless response.over?
-        return write_without_cookie(data) if response.over? || contents.options[:defer]
+        return write_without_cookie(data) if response.over?
+        return write_deferred(data) if contents.options[:defer]
 
-        @sets_cookie = core.commit(data, seconds: changes.requested_lifetime(lifetime), keep_empty: @id_was_seen)
-        true
+        write_with_cookie(data)
       rescue Gone => e
         write_failed(e, data)
       end
@@ -235,10 +234,19 @@ module Cloakroom
         contents.reload if found.record.token
       end
 
-      # Rack's option +defer+ withholds the cookie. It is turned off for a new id, without which the browser is lost.
-      def update_defer_option
-        options = contents.options
-        options[:defer] = !core.new_id? if options[:defer]
+      def write_with_cookie(data)
+        seconds = changes.requested_lifetime(@config.lifetime)
+        @sets_cookie = core.commit(data, seconds: seconds, keep_empty: @id_was_seen)
+        true
+      end
+
+      # Rack's option +defer+ withholds the cookie. A new id turns it off, because the browser would lose its session.
+      def write_deferred(data)
+        has_new_id = core.new_id?
+        contents.options[:defer] = !has_new_id
+        return write_with_cookie(data) if has_new_id
+
+        write_without_cookie(data)
       end
 
       def write_without_cookie(data)

@@ -179,11 +179,17 @@ module Cloakroom
       def relink(cookies)
         unlink_cookie if cookies.empty? || @linked_cookie_deleted
         link = link_cookie(cookies) if cookies.any?
+        write_cookies(cookies, link)
+        end_devices_of_other_tabs(link) if link && @automatic_logins.any?
+        end_previous_devices(link, cookies)
+      end
+
+      # Sets the cookies that do not have +link+ yet. By the rule "shared caches get no cookie", a response is private
+      # if this method or Devise has set one.
+      def write_cookies(cookies, link)
         changed = cookies.reject { |cookie| cookie.link == link }
         changed.each { |cookie| cookie.write(link) }
         @state.response.mark_private if changed.any? || @issued_scopes.any?
-        end_devices_of_other_tabs(link) if link && @automatic_logins.any?
-        end_previous_devices(link, cookies)
       end
 
       # Ends the device's secret, and with it all cookies that are linked to the device.
