@@ -16,17 +16,39 @@ from .rules import Rule
 from .table import STATES
 
 FACTOR = {"key": "factor", "value": "1"}
+HTML = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"
+# The headers of requests whose reply the user may get to see as a page.
+PAGES = {
+    "navigation": {"Accept": HTML, "Sec-Fetch-Dest": "document", "Sec-Fetch-Mode": "navigate"},
+    "frame": {"Accept": HTML, "Sec-Fetch-Dest": "iframe", "Sec-Fetch-Mode": "navigate"},
+    "Turbo": {"Accept": "text/vnd.turbo-stream.html, text/html, application/xhtml+xml",
+              "Sec-Fetch-Dest": "empty", "Sec-Fetch-Mode": "cors"},
+    "Inertia": {"Accept": "text/html, application/xhtml+xml", "X-Requested-With": "XMLHttpRequest"},
+    "plain HTTP": {"Accept": HTML},
+    "curl": {"Accept": "*/*"},
+    "no headers": {},
+}
+BACKGROUND = {
+    "fetch": {"Accept": "*/*", "Sec-Fetch-Dest": "empty", "Sec-Fetch-Mode": "cors"},
+    "image": {"Accept": "image/webp,*/*", "Sec-Fetch-Dest": "image", "Sec-Fetch-Mode": "no-cors"},
+    "prefetch": PAGES["navigation"] | {"Sec-Purpose": "prefetch"},
+    "Turbo's prefetch": PAGES["Turbo"] | {"X-Sec-Purpose": "prefetch"},
+    "jQuery over plain HTTP": {"Accept": "*/*", "X-Requested-With": "XMLHttpRequest"},
+    "JSON over plain HTTP": {"Accept": "application/json, text/plain, */*"},
+}
 
 
 class Browsers(StoreCase):
     def replaced_ids(self, *paths: str) -> Iterator[tuple[Browser, Browser]]:
-        """Yields the owner, and a tab with the id that one of these pages has just replaced."""
+        """Yields the owner, and a tab with the id that one of these pages has just replaced. The
+        tab sends background requests."""
         for path in paths:
             if path == "/reauth" and self.kind == "drop-in":
                 continue
             self.setUp()
             owner = self.visitor() if path == "/login" else self.logged_in()
             tab = owner.copy()
+            tab.own_headers = BACKGROUND["fetch"]
             owner.get(path, user="ana", **FACTOR)
             self.replaced_by = path
             yield owner, tab
@@ -49,6 +71,16 @@ class Browsers(StoreCase):
                 tab.status(path, key="flash", value="1")
                 self.assertFalse(tab.got_cookie, f"{path} after {self.replaced_by}")
             self.assertEqual(owner.sees("cart"), ("ana", "3"))
+
+    @not_for(LATE_COOKIE)
+    def test_only_a_page_with_the_id_from_before_a_visitors_login_starts_a_session(self) -> None:
+        """After a double click, the browser may show a new login form, which needs a session."""
+        for _, tab in self.replaced_ids("/login", "/reauth", "/renew"):
+            for name, headers in (PAGES | BACKGROUND).items():
+                tab.own_headers = headers
+                starts = self.replaced_by == "/login" and name in PAGES and not tab.is_bearer
+                self.assertEqual(self.starts_session(tab), starts,
+                                 f"{name} after {self.replaced_by}")
 
     @not_for(LATE_COOKIE)
     def test_replaced_id_starts_a_session_after_ten_seconds_however_often_it_is_sent(self) -> None:

@@ -2,15 +2,17 @@
 
 declare(strict_types=1);
 
-// The site of ../walks/README.md, with Laravel's guard, its "remember me" cookie and AuthenticateSession.
+// The site of ../walks/SITES.md, with Laravel's guard, its "remember me" cookie and AuthenticateSession.
 
 use Illuminate\Auth\AuthenticationException;
 use Illuminate\Auth\Events\Validated;
 use Illuminate\Auth\SessionGuard;
 use Illuminate\Contracts\Debug\ExceptionHandler;
+use Illuminate\Foundation\Http\Middleware\VerifyCsrfToken;
 use Illuminate\Http\Request;
 use Illuminate\Http\Response;
 use Illuminate\Session\Middleware\AuthenticateSession;
+use Illuminate\Session\TokenMismatchException;
 use Illuminate\Support\Facades\{Auth, DB, Event, Hash, Route};
 use Shop\User;
 
@@ -32,7 +34,11 @@ $app->register(Illuminate\Hashing\HashServiceProvider::class);
 $app->instance(ExceptionHandler::class, new class ($app) extends Illuminate\Foundation\Exceptions\Handler {
     public function render($request, Throwable $e): Response
     {
-        return new Response('', $e instanceof AuthenticationException ? 401 : 409);
+        return new Response('', match (true) {
+            $e instanceof AuthenticationException => 401,
+            $e instanceof TokenMismatchException => 419,
+            default => 409,
+        });
     }
 });
 
@@ -44,6 +50,11 @@ if (property_exists(SessionGuard::class, 'hashKey')) {
 // As behind a load balancer, all workers serve the same URLs.
 $request->headers->set('Host', '127.0.0.1');
 
+if ($request->has('csrf')) {
+    $request->headers->set('X-CSRF-TOKEN', $request->input('csrf'));
+    $app['router']->pushMiddlewareToGroup('web', VerifyCsrfToken::class);
+}
+
 $isOurs = $mode !== 'usual';
 $now = (int) $request->header('X-Time');
 $credentials = ['name' => $request->input('username'), 'password' => $request->input('password')];
@@ -52,11 +63,13 @@ $show = static fn (): array => ['user' => Auth::id(), 'factor' => session('facto
 
 $openPages = [
     'view' => static fn () => null,
+    'form' => static fn () => null,
     'save' => static fn () => session(['profile' => ['seen' => $now] + session('profile', ['since' => $now])]),
     'logout' => static fn () => [Auth::logout(), session()->invalidate(), session()->regenerateToken()],
 ];
 $userPages = [
     'private' => static fn () => null,
+    'relogin' => static fn () => Auth::login(Auth::user()->fresh()),
     'renew' => static fn () => session()->regenerate(true),
     'password' => static fn () => [
         Auth::logoutOtherDevices($credentials['password']),
@@ -77,7 +90,7 @@ foreach ($openPages + $userPages as $path => $page) {
         }
         $waitAtGate();
         $page();
-        return $show();
+        return $show() + (request()->is('form') ? ['csrf' => csrf_token()] : []);
     })->middleware(['web', AuthenticateSession::class]);
 }
 
@@ -101,6 +114,10 @@ Route::middleware('web')->group(static function () use ($credentials, $now, $wai
 Route::post('signup', static function () use ($credentials): array {
     DB::statement('create table if not exists users (id integer primary key, name, password, remember_token)');
     return ['user' => User::create(['password' => Hash::make($credentials['password'])] + $credentials)->id];
+});
+Route::post('rehash', static function () use ($credentials): array {
+    User::where('name', $credentials['name'])->update(['password' => Hash::make($credentials['password'])]);
+    return [];
 });
 
 $kernel->terminate($request, $kernel->handle($request)->send());

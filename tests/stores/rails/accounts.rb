@@ -14,7 +14,7 @@ require Rack.release >= "3" ? "rackup" : "rack/handler"
 ENV["DATABASE_URL"] = "sqlite3:#{ENV.fetch("USERS")}/site.db?pool=8"
 KEY, *PREVIOUS_KEYS = ENV.fetch("SECRET_KEYS").split(",")
 
-# The site of ../walks/README.md, with the controllers of Devise.
+# The site of ../walks/SITES.md, with the controllers of Devise.
 class Site < Rails::Application
   config.load_defaults Rails::VERSION::STRING.to_f
   config.root = Dir.pwd
@@ -23,7 +23,7 @@ class Site < Rails::Application
   config.secret_key_base = Devise.secret_key = KEY
   config.logger = Logger.new($stderr)
   config.log_level = :warn
-  config.action_controller.allow_forgery_protection = false
+  config.action_controller.default_protect_from_forgery = false
   config.paths["config/routes.rb"] = "#{__dir__}/../sites/devise/routes.rb"
   config.cache_store = :file_store, "#{ENV.fetch("USERS")}/cache"
   cookie = { key: "sid", expire_after: 30.minutes }
@@ -40,7 +40,7 @@ class Site < Rails::Application
       post "logout", to: "sessions#destroy"
       post "password", to: "registrations#update"
     end
-    %w[view private save renew factor reset end-others end-all signup update].each do |path|
+    %w[view form private save renew factor relogin reset end-others end-all signup rehash update].each do |path|
       match path, to: "pages##{path.tr("-", "_").sub("private", "view")}", via: :all
     end
   end
@@ -56,6 +56,10 @@ Site.env_config["devise.skip_timeoutable"] = true
 
 # Answers each page with the user and the session.
 class ApplicationController < ActionController::Base
+  self.request_forgery_protection_token = :csrf
+  protect_from_forgery with: :exception, prepend: true, if: -> { params.key?(:csrf) }
+  rescue_from(ActionController::InvalidAuthenticityToken) { head 422 }
+
   private
 
   def wait_at_gate = TCPSocket.open("127.0.0.1", request.headers["X-Gate"], &:read)
@@ -64,8 +68,8 @@ class ApplicationController < ActionController::Base
 
   def cloakroom = request.env["cloakroom"]
 
-  def default_render(*, **)
-    render json: { user: current_user&.id, factor: session[:factor], profile: session[:profile] }
+  def default_render(*, csrf: nil, **)
+    render json: { user: current_user&.id, factor: session[:factor], profile: session[:profile], csrf: csrf }
   end
 end
 
@@ -99,11 +103,19 @@ end
 
 # The site's own pages.
 class PagesController < ApplicationController
-  before_action :authenticate_user!, unless: -> { %w[/view /save /reset /signup /update].include?(request.path) }
-  before_action :current_user, except: %i[reset signup update]
-  before_action :wait_at_gate, except: %i[signup update]
+  PUBLIC_PATHS = %w[/view /form /save /reset /signup /rehash /update].freeze
+
+  before_action :authenticate_user!, unless: -> { PUBLIC_PATHS.include?(request.path) }
+  before_action :current_user, except: %i[reset signup rehash update]
+  before_action :wait_at_gate, except: %i[signup rehash update]
 
   def view; end
+
+  def form = default_render(csrf: form_authenticity_token)
+
+  def relogin = sign_in(current_user, force: true)
+
+  def rehash = render(json: { user: User.find_by!(email: email).update!(password: params[:password]) })
 
   def save = session[:profile] = { "since" => now, **session[:profile].to_h, "seen" => now }
 

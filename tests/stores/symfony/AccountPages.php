@@ -11,8 +11,11 @@ use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\RequestStack;
 use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInterface;
 use Symfony\Component\Security\Core\Exception\AccessDeniedException;
+use Symfony\Component\Security\Csrf\CsrfToken;
+use Symfony\Component\Security\Csrf\CsrfTokenManagerInterface;
 use Symfony\Component\Security\Http\Authentication\UserAuthenticatorInterface;
 use Symfony\Component\Security\Http\Authenticator\AuthenticatorInterface;
+use Symfony\Component\Security\Http\Authenticator\Passport\Badge\CsrfTokenBadge;
 use Symfony\Component\Security\Http\Authenticator\Passport\Credentials\PasswordCredentials;
 use Symfony\Component\Security\Http\Event\CheckPassportEvent;
 use Symfony\Component\Security\Http\Event\LoginSuccessEvent;
@@ -27,6 +30,7 @@ final class AccountPages implements EventSubscriberInterface
         private UserAuthenticatorInterface $firewall,
         private AuthenticatorInterface $form,
         private Users $users,
+        private CsrfTokenManagerInterface $csrf,
         private ?SessionHandler $store = null,
     ) {
     }
@@ -34,7 +38,7 @@ final class AccountPages implements EventSubscriberInterface
     public static function getSubscribedEvents(): array
     {
         return [
-            CheckPassportEvent::class => ['afterPasswordCheck', -4096],
+            CheckPassportEvent::class => [['requireCsrfToken', 4096], ['afterPasswordCheck', -4096]],
             LoginSuccessEvent::class => ['afterLogin', -4096],
             LogoutEvent::class => ['waitAtGate', 4096],
         ];
@@ -44,15 +48,19 @@ final class AccountPages implements EventSubscriberInterface
     {
         [$name, $password] = [$request->request->get('username'), $request->request->get('password')];
         $now = (int) $request->headers->get('X-Time');
-        if ($page === 'signup' || $page === 'update') {
-            $page === 'signup' ? $this->users->save($name, $password)
+        if (in_array($page, ['signup', 'rehash', 'update'], true)) {
+            $page !== 'update' ? $this->users->save($name, $password)
                 : $this->store->updateAllDevices(['profile' => ['since' => $now]], [], $name);
             return new JsonResponse(['user' => $name]);
+        }
+        $csrfToken = $request->request->get('csrf');
+        if ($csrfToken !== null && !$this->csrf->isTokenValid(new CsrfToken('form', $csrfToken))) {
+            return new JsonResponse(null, 422);
         }
         $session = $request->getSession();
         if ($page !== 'reset') {
             $token = $this->tokens->getToken();
-            $token || in_array($page, ['view', 'save'], true) || throw new AccessDeniedException();
+            $token || in_array($page, ['view', 'form', 'save'], true) || throw new AccessDeniedException();
             $profile = $session->get('profile', ['since' => $now]);
         }
         $this->waitAtGate();
@@ -60,7 +68,7 @@ final class AccountPages implements EventSubscriberInterface
             $this->store->beginLogin();
         }
         match ($page) {
-            'view', 'private' => null,
+            'view', 'form', 'private' => null,
             'save' => $session->set('profile', ['seen' => $now] + $profile),
             'renew' => $session->migrate(true),
             'factor' => [
@@ -68,7 +76,7 @@ final class AccountPages implements EventSubscriberInterface
                 $session->set('factor', true),
             ],
             'password' => [$this->users->change($token->getUser(), $password), $this->store?->endOtherDevices()],
-            'reset' => $this->firewall
+            'reset', 'relogin' => $this->firewall
                 ->authenticateUser($this->users->loadUserByIdentifier($name), $this->form, $request),
             'end-others' => $this->store?->endOtherDevices(),
             'end-all' => $this->store?->endAllDevices(),
@@ -80,6 +88,15 @@ final class AccountPages implements EventSubscriberInterface
     {
         $port = $this->requests->getMainRequest()->headers->get('X-Gate');
         stream_get_contents(stream_socket_client("tcp://127.0.0.1:$port"));
+    }
+
+    /** Does what `enable_csrf` does, for the logins that have a token. */
+    public function requireCsrfToken(CheckPassportEvent $event): void
+    {
+        $token = $this->requests->getMainRequest()->request->get('csrf');
+        if ($token !== null && $event->getPassport()->hasBadge(PasswordCredentials::class)) {
+            $event->getPassport()->addBadge(new CsrfTokenBadge('form', $token));
+        }
     }
 
     public function afterPasswordCheck(CheckPassportEvent $event): void
@@ -103,6 +120,7 @@ final class AccountPages implements EventSubscriberInterface
     {
         $session = $request->getSession();
         return new JsonResponse(['user' => $this->tokens->getToken()?->getUserIdentifier()]
-            + ['factor' => $session->get('factor'), 'profile' => $session->get('profile')]);
+            + ['factor' => $session->get('factor'), 'profile' => $session->get('profile')]
+            + ($request->getPathInfo() === '/form' ? ['csrf' => $this->csrf->getToken('form')->getValue()] : []));
     }
 }

@@ -26,7 +26,28 @@ WALKS = [
     # A request that left before the new cookie arrived does not replace it.
     "laptop login; send a laptop private; laptop password",
     "laptop login; send a laptop private; laptop renew",
-    "laptop save; send a laptop save; laptop login",
+    "laptop save; send a laptop poll; laptop login",
+    "laptop save; send a laptop save; hold a; laptop login",
+    # A double click on a form with a CSRF token does not spoil the next form.
+    "laptop form; send a laptop login; send b laptop login; discard a; deliver b; laptop form; "
+    "laptop login",
+    # The framework decides who stays remembered.
+    "laptop remember; laptop relogin",
+    "laptop remember; laptop form; laptop login",
+    "laptop remember; laptop end-others",
+    "laptop older; laptop view; laptop relogin; laptop end-others",
+    # Copies of her own cookie end with the other devices.
+    "laptop remember; steal remember; laptop end-others",
+    "laptop remember; wait 61; steal remember; laptop password",
+    # A device whose cookie the framework rejects goes, and none that has timed out keeps her out.
+    "laptop remember; rehash; wait 2700; laptop view",
+    "laptop remember; rehash; restart laptop; laptop view",
+    "laptop remember; phone login; phone logout; wait 2700; laptop view",
+    "laptop remember; reject; wait 2700; phone login",
+    # Cookies from before the switch: one session for each computer, and no error at the limit.
+    "laptop older; phone older; laptop save; phone view",
+    "laptop older; send a laptop view; send b laptop view; hold a; hold b; deliver a; deliver b",
+    "laptop older; reject; phone login; laptop view",
     # Logging out the other devices spares this one, even under a new id.
     "laptop login; send a laptop end-others; hold a; laptop factor",
     # A session lasts for its whole lifetime after each use.

@@ -3,7 +3,7 @@
 import dataclasses
 import typing
 
-from .steps import ENDINGS, FORMS, PAST_GRACE, RENEWALS, REVOCATIONS, Step
+from .steps import ENDINGS, FORMS, LOGINS, PAST_GRACE, RENEWALS, REVOCATIONS, Step
 
 NEVER = 10**9
 
@@ -26,6 +26,7 @@ class Request:
     started: int = NEVER
     finished: int = NEVER
     keys: tuple[str, ...] = ()  # the secret keys of its worker, the current one first
+    token: str = ""  # the CSRF token of the form that it submits
     is_alone: bool = False  # no other request or reply was under way at any time
     renews_for_key: bool = False  # the framework may replace its id because the key has changed
     reached_gate: bool = False
@@ -34,6 +35,7 @@ class Request:
     sets: dict[str, Cookie] = dataclasses.field(default_factory=dict)
     has_valid_id: bool = False  # it is certain that its id had a session
     has_replaced_id: bool = False  # it is certain that another request has just replaced its id
+    may_start_session: bool = False  # a page that came with a visitor's id after her login
     duplicate_of: "Request | None" = None  # the first request, if this one repeats a form
 
     @property
@@ -50,6 +52,10 @@ class Request:
     @property
     def session(self) -> Cookie | None:
         return next((each for each in self.cookies.values() if each.kind == "session"), None)
+
+    @property
+    def remember_cookie(self) -> Cookie | None:
+        return next((each for each in self.cookies.values() if each.kind == "remember"), None)
 
     @property
     def has_unknown_key(self) -> bool:
@@ -125,15 +131,23 @@ def find_duplicates(history: History) -> None:
 
 
 def find_replaced_ids(history: History) -> None:
-    """Sets `has_replaced_id`. That state ends with any wait, and whenever a session may end."""
+    """Sets `has_replaced_id` and `may_start_session`. The first ends with any wait, and whenever a
+    session may end."""
     replaced: dict[str, str] = {}  # the browser that has replaced each cookie
+    logged_in_at: dict[str, int] = {}  # when a password login has replaced each visitor's cookie
     for event in history:
         if event.name in ("wait", *REVOCATIONS):
             replaced.clear()
         elif event.name == "finish":
             request, cookie = event.request, event.request.session
             request.has_replaced_id = bool(
-                cookie and cookie.value in replaced and not request.has_unknown_key)
+                cookie and cookie.value in replaced
+                and not (request.has_unknown_key or request.renews_for_key))
+            request.may_start_session = bool(
+                cookie and request.page != "poll"
+                and logged_in_at.get(cookie.value, NEVER) < request.started)
+            if request.page in LOGINS and cookie and not cookie.origin.is_logged_in:
+                logged_in_at.setdefault(cookie.value, request.finished)
             # By the rule "a superseded request can finish", its login may end the id's session.
             restarts = (request.page in FORMS and request.has_replaced_id
                         and not request.duplicate_of)
@@ -141,5 +155,6 @@ def find_replaced_ids(history: History) -> None:
                     request.page in FORMS and set(replaced.values()) - {request.browser}):
                 replaced.clear()
             elif (request.renews and request.sets_session and request.is_logged_in
-                  and request.has_valid_id):
+                  and request.has_valid_id
+                  and all(each.value != cookie.value for each in request.sets.values())):
                 replaced[cookie.value] = request.browser

@@ -6,10 +6,11 @@ from collections.abc import Callable, Collection
 
 from .history import History, Request
 from .rules import Violation
-from .steps import FORMS, LOGINS, OWNERS, PAST_GRACE, REVOCATIONS
+from .steps import FORMS, LOGINS, OWNERS, PAST_GRACE, REMEMBERS, REVOCATIONS
 
 LOGGED_OUT = "the owner is logged out, but not with the usual store"
 LOGIN_ENDED = "somebody has ended the login"
+AT_LIMIT = "the session limit may have refused the login"
 # How the entries of "What no store with one cookie can prevent" in docs/store-rules.md begin.
 LIMITS = (
     MISSED_ID := "The browser misses the newest id",
@@ -38,12 +39,12 @@ class Excuses:
     def __init__(self, history: History, forced_logouts: Collection[int] = ()) -> None:
         self.forced_logouts = forced_logouts
         self.owners = {name: Owner() for name in OWNERS}
-        self.is_blocked = self.has_limit = False
+        self.is_blocked = self.has_limit = self.rejects = False
         self.unexcused: list[Request] = []
         is_quiet = True
         for now, event in enumerate(history):
             if event.name == "send":
-                if is_quiet and event.request.page in LOGINS:
+                if is_quiet and event.request.page in (*LOGINS, "older"):
                     self.begin_login(event.request)
                 is_quiet = False
             elif event.name == "finish":
@@ -66,7 +67,8 @@ class Excuses:
 
     def note(self, name: str, *arguments: str) -> None:
         self.is_blocked |= name == "block"
-        self.has_limit |= name == "limit"
+        self.has_limit |= name in ("limit", "reject")
+        self.rejects = name == "reject" or (self.rejects and name != "limit")
         if name in REVOCATIONS:
             self.excuse(list(self.owners.values()), LOGIN_ENDED)
         if name == "restart" or (name == "wait" and int(arguments[0]) > PAST_GRACE):
@@ -74,13 +76,21 @@ class Excuses:
                 self.excuse([each], each.excuse_after_pause)
 
     def begin_login(self, request: Request) -> None:
-        if request.browser in OWNERS and not self.is_blocked:
-            self.owners[request.browser] = Owner(
-                excuse="", was_remembered=self.owner_of(request).was_remembered)
+        if request.browser not in OWNERS or self.is_blocked:
+            return
+        before = self.owners[request.browser]
+        owner = self.owners[request.browser] = Owner("", was_remembered=before.was_remembered)
+        if before.was_remembered and request.page not in REMEMBERS:
+            # This login does not bring back a remember cookie that has ended.
+            owner.excuse_after_pause = before.excuse or before.excuse_after_pause
 
     def finish(self, request: Request) -> None:
         owner, page = self.owner_of(request), request.page
         others = [each for each in self.owners.values() if each is not owner]
+        begins_device = page in FORMS or (request.remember_cookie
+                                          and request.remember_cookie.origin.page == "older")
+        if self.rejects and begins_device and not request.is_logged_in:
+            self.excuse([owner], AT_LIMIT)
         if (request.is_alone and request.browser in OWNERS and not request.is_logged_in
                 and page not in (*LOGINS, "logout", "end-all") and not owner.excuse):
             self.unexcused.append(request)
@@ -99,14 +109,16 @@ class Excuses:
             self.excuse([owner], OWN_DEVICE)
         if page in FORMS and request.renews and not (request.has_valid_id or request.duplicate_of):
             owner.began_anew = request.finished
-        # A new login ends the browser's earlier remember cookie, and any form is a new login if its
-        # session has ended. In Devise and Laravel, a logout ends all browsers' remember cookies.
+        # A login replaces the secret of the browser's remember cookie, which another request may
+        # still carry. Any form is a new login if its session has ended.
         is_login = page in LOGINS or (page in FORMS and not request.has_valid_id)
-        if is_login and page != "remember" and owner.was_remembered:
+        keeps_cookie = page in ("login", "relogin") and request.is_alone and request.remember_cookie
+        if is_login and page != "remember" and owner.was_remembered and not keeps_cookie:
             owner.excuse_after_pause = LOGIN_ENDED
+        # In Devise and Laravel, a logout ends the remember cookies of all browsers.
         for each in others if page == "logout" else ():
             each.excuse_after_pause = LOGIN_ENDED
-        owner.was_remembered |= page == "remember"
+        owner.was_remembered |= page in REMEMBERS
 
     def arrive(self, request: Request, is_delivered: bool, now: int) -> None:
         owner = self.owner_of(request)
@@ -119,7 +131,7 @@ class Excuses:
         if request.is_logged_in and request.sets_session:
             owner.login_arrived = now
         elif (request.sets and not request.is_logged_in and owner.login_arrived > request.sent
-              and not request.has_replaced_id):
+              and (request.may_start_session or not request.has_replaced_id)):
             self.excuse([owner], LATE_SESSION)
 
 

@@ -15,15 +15,20 @@ from apps import NAMESPACE, PATIENCE, App, Unexpected, parse_cookie
 from clocks import SharedClock
 from resp import Connection
 
-from .history import NEVER, Cookie, Event, History, Request, find_replaced_ids, find_duplicates
-from .steps import BROWSERS, KEYS, WAITS, Step, Walk
+from .history import NEVER, Cookie, Event, History, Request, find_duplicates, find_replaced_ids
+from .steps import BROWSERS, KEYS, READS, REMEMBERS, WAITS, Step, Walk
 
 COMMANDS = {
     "revoke": "SESSION.REVOKE {namespace} {user} ALL",
     "revokeall": "SESSION.REVOKEALL {namespace}",
     "block": "SESSION.BLOCK {namespace} {user}",
-    "limit": "SESSION.POLICY {namespace} SET max 1",
+    "limit": "SESSION.POLICY {namespace} SET max 1 on-limit evict",
+    "reject": "SESSION.POLICY {namespace} SET max 1 on-limit reject",
 }
+PATHS = {"remember": "login", "older": "login", "poll": "save"}
+# What a browser adds to a request that a script makes for data.
+BACKGROUND_HEADERS = {"Accept": "application/json", "Sec-Fetch-Dest": "empty",
+                      "Sec-Fetch-Mode": "cors"}
 
 
 def with_probes(walk: Walk) -> Walk:
@@ -31,7 +36,7 @@ def with_probes(walk: Walk) -> Walk:
     words = {word for step in walk for word in step}
     probes = [(browser, "view") for browser in BROWSERS
               if browser in words or (browser == "thief" and "steal" in words)]
-    later = [("wait", str(WAITS[-1])), *probes] if "remember" in words else []
+    later = [("wait", str(WAITS[-1])), *probes] if words & set(REMEMBERS) else []
     return [*walk, ("settle",), *probes, *later]
 
 
@@ -44,17 +49,20 @@ class Exchange(contextlib.ExitStack):
         listener = self.enter_context(socket.create_server(("127.0.0.1", 0)))
         self.link = self.enter_context(
             socket.create_connection(("127.0.0.1", worker.port), PATIENCE))
-        path = "login" if request.page == "remember" else request.page
-        is_read = request.page in ("view", "private")
+        path = PATHS.get(request.page, request.page)
+        is_read = request.page in READS
         form = "" if is_read else urllib.parse.urlencode(
             {"username": username, "password": "secret"}
-            | ({"remember": "on"} if request.page == "remember" else {}))
+            | ({"remember": "on"} if request.page in REMEMBERS else {})
+            | ({"csrf": request.token} if request.token else {}))
         headers = {
             "Host": f"127.0.0.1:{worker.port}", "User-Agent": request.browser,
             "X-Gate": listener.getsockname()[1], "X-Time": request.started,
             "Cookie": "; ".join(f"{name}={each.value}" for name, each in request.cookies.items()),
             "Content-Type": form and "application/x-www-form-urlencoded",
             "Content-Length": form and len(form)}
+        if request.page == "poll":
+            headers |= BACKGROUND_HEADERS
         # With HTTP/1.0, the worker closes the connection when it has finished the request.
         lines = [f"{'GET' if is_read else 'POST'} /{path} HTTP/1.0",
                  *(f"{name}: {value}" for name, value in headers.items() if value != ""), "", form]
@@ -77,18 +85,20 @@ class Exchange(contextlib.ExitStack):
 class Player:
     """One run of a walk, with a new user. The workers take turns. With the usual store, nobody can
     end or update sessions from outside, so those steps do nothing. `stages` has a worker for each
-    stage of a key rotation. If it is empty, the step `keys` does nothing."""
+    stage of a key rotation. If it is empty, the step `keys` does nothing. `usual` is the
+    worker that serves logins from before the switch."""
     numbers = itertools.count()
 
-    def __init__(self, workers: list[App], stages: dict[str, App], server: Connection,
-                 clock: SharedClock, head_start: float) -> None:
+    def __init__(self, workers: list[App], stages: dict[str, App], usual: App,
+                 server: Connection, clock: SharedClock, head_start: float) -> None:
         self.workers, self.server, self.clock = itertools.cycle(workers), server, clock
-        self.stages = stages
+        self.stages, self.usual = stages, usual
         self.keys_of = {worker: KEYS[stage] for stage, worker in stages.items()}
         self.head_start = head_start
         self.is_usual = workers[0].mode == "usual"
         self.session_cookie = workers[0].about["cookie"]
         self.jars: dict[str, dict[str, Cookie]] = {browser: {} for browser in BROWSERS}
+        self.tokens: dict[str, str] = {}  # the CSRF token of each browser that shows a form
         self.tabs: dict[str, Request] = {}  # the requests and replies that are under way
         self.held: dict[Request, Exchange] = {}
         self.history: History = []
@@ -139,6 +149,9 @@ class Player:
                 if self.stages:
                     self.workers = itertools.cycle([self.stages[each] for each in stages])
                     self.history.append(Event("keys", step=step))
+            case ["rehash"]:
+                self.administer("rehash")
+                self.history.append(Event("rehash", step=step))
             case [name] if name == "update" or name in COMMANDS:
                 self.operate(name)
                 self.history.append(Event(name, step=step))
@@ -156,6 +169,8 @@ class Player:
     def send(self, position: int, tab: str, browser: str, page: str) -> None:
         self.close(tab, "deliver")
         request = Request(position, browser, page, self.cookies(browser), len(self.history))
+        if page not in (*READS, "poll"):
+            request.token = self.tokens.get(browser, "")
         request.is_alone = not tab and not self.tabs
         self.tabs[tab] = request
         self.history.append(Event("send", request))
@@ -164,7 +179,7 @@ class Player:
         if request.started == NEVER:
             request.started = len(self.history)
             self.history.append(Event("start", request))
-            worker = next(self.workers)
+            worker = self.usual if request.page == "older" else next(self.workers)
             request.keys = self.keys_of.get(worker, KEYS["old"])
             if worker.about.get("renews_for_key") and request.session:
                 request.renews_for_key = request.session.origin.keys[0] != request.keys[0]
@@ -187,7 +202,8 @@ class Player:
         for name, value, end in (parse_cookie(line, now) for line in lines):
             kind = ("session" if name == self.session_cookie
                     else "remember" if name.lower().startswith("remember") else "other")
-            request.sets[name] = Cookie(value if end > now else "", end, kind, request)
+            if request.page != "older" or kind == "remember":  # Its session is long gone.
+                request.sets[name] = Cookie(value if end > now else "", end, kind, request)
         request.finished = len(self.history)
         self.history.append(Event("finish", request))
 
@@ -199,6 +215,7 @@ class Player:
             self.jars[request.browser] |= request.sets
         self.history.append(Event(fate, request))
         if not self.tabs:
+            self.tokens = {request.browser: request.shown.pop("csrf", "")}
             listed = self.server.call("SESSION.LIST", NAMESPACE, self.user)[1]
             self.history.append(Event("quiet", devices=len(listed)))
 

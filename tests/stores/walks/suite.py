@@ -17,7 +17,7 @@ from contract.differences import TWO_DEVICES
 from matrix import IS_FULL
 from places import HEAD_STARTS
 
-from . import fixed, owner, steps
+from . import devices, fixed, owner, steps
 from .history import History
 from .player import Player
 from .rules import Rules, Violation
@@ -59,6 +59,7 @@ class Walks(unittest.TestCase):
         cls.server = cls.enterClassContext(contextlib.closing(server.connect()))
         cls.users = scratch
         cls.has_keys = description(cls.folder)["walks"].get("keys", False)
+        cls.remembers = description(cls.folder)["walks"].get("remembers", False)
         stages = list(steps.KEYS) if cls.has_keys else ["old"]
         cls.workers = {mode: {stage: cls.start(mode, stage) for stage in stages}
                        for mode in ("cloakroom", "usual")}
@@ -83,13 +84,14 @@ class Walks(unittest.TestCase):
 
     def play(self, workers: list[App], walk: Walk, head_start: float = 0) -> History:
         stages = self.workers[workers[0].mode] if self.has_keys else {}
-        return Player(workers, stages, self.server, self.clock, head_start).play(walk)
+        player = Player(workers, stages, self.usual, self.server, self.clock, head_start)
+        return player.play(steps.for_site(walk, self.remembers))
 
     def judge(self, workers: list[App], walk: Walk, head_start: float) -> tuple[str, History]:
         """The kind of the first violation, if any, and the history up to it."""
         history, found = self.play(workers, walk, head_start), []
         play_usual = functools.partial(self.play, [self.usual], walk)
-        for check in (Rules(self.joins_duplicates).check,
+        for check in (Rules(self.joins_duplicates).check, devices.check,
                       lambda ours: owner.compare(ours, play_usual)):
             try:
                 check(history)
@@ -134,6 +136,18 @@ class Walks(unittest.TestCase):
                 self.assertTrue(replies[7].shown["factor"] and replies[7].shown["profile"])
                 self.assertEqual([str(each) for each in replies if not each.reached_gate],
                                  [str(replies[9])])
+
+    def test_site_checks_its_csrf_token_and_has_the_pages_for_remember_cookies(self) -> None:
+        """The second login submits the first one's token, which that has made invalid."""
+        walk = steps.parse("laptop form; send a laptop login; send b laptop login; deliver a;"
+                           "run b; discard b; laptop relogin; phone older; phone view; rehash;"
+                           "wait 2700")
+        for app in (self.ours, self.usual) if self.remembers else ():
+            history = self.play([app], walk)
+            replies = [each.request for each in history if each.name == "finish"]
+            with self.subTest(app.mode):
+                self.assertEqual("".join("-+"[each.is_logged_in] for each in replies),
+                                 "-+-+++----", f"\n{trace(history)}\n{app.log()[-3000:]}")
 
     def test_fixed_walks(self) -> None:
         self.check(fixed_walks())

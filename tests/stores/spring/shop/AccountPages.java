@@ -15,6 +15,7 @@ import org.springframework.context.event.EventListener;
 import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
 import org.springframework.security.authentication.event.AuthenticationSuccessEvent;
 import org.springframework.security.crypto.password.PasswordEncoder;
+import org.springframework.security.web.csrf.CsrfToken;
 import org.springframework.web.bind.annotation.PathVariable;
 import org.springframework.web.bind.annotation.RequestMapping;
 import org.springframework.web.bind.annotation.RestController;
@@ -42,7 +43,7 @@ class AccountPages {
     }
   }
 
-  @RequestMapping("/signup")
+  @RequestMapping({"/signup", "/rehash"})
   Object savePassword(String username, String password) throws IOException {
     Files.writeString(Path.of(folder, username), passwords.encode(password));
     return Map.of("user", username);
@@ -54,6 +55,14 @@ class AccountPages {
     return Map.of();
   }
 
+  @RequestMapping("/form")
+  Object form(CsrfToken token) {
+    Accounts.waitAtGate(request);
+    Map<String, Object> shown = show(request.getRemoteUser());
+    shown.put("csrf", token.getToken());
+    return shown;
+  }
+
   @RequestMapping("/reset")
   Object reset(String username) {
     Accounts.waitAtGate(request);
@@ -62,7 +71,7 @@ class AccountPages {
     return show(username);
   }
 
-  @RequestMapping("/{page:view|private|save|renew|factor|password|end-others|end-all}")
+  @RequestMapping("/{page:view|private|save|renew|factor|relogin|password|end-others|end-all}")
   Object act(@PathVariable String page, String password) throws IOException {
     String user = request.getRemoteUser();
     Map<Object, Object> profile = attribute("profile") instanceof Map<?, ?> stored
@@ -78,6 +87,7 @@ class AccountPages {
         request.changeSessionId();
         request.getSession().setAttribute("factor", true);
       }
+      case "relogin" -> Pages.logIn(request, user);
       case "password" -> {
         savePassword(user, password);
         sessions.ifAvailable(store -> store.endOtherDevices(user));
@@ -98,7 +108,7 @@ class AccountPages {
     return session == null ? null : session.getAttribute(name);
   }
 
-  private Object show(String user) {
+  private Map<String, Object> show(String user) {
     Map<String, Object> shown = new HashMap<>();
     shown.put("user", user);
     List.of("factor", "profile").forEach(name -> shown.put(name, attribute(name)));

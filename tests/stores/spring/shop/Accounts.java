@@ -17,8 +17,9 @@ import org.springframework.security.core.userdetails.UserDetailsService;
 import org.springframework.security.crypto.bcrypt.BCryptPasswordEncoder;
 import org.springframework.security.crypto.password.PasswordEncoder;
 import org.springframework.security.web.SecurityFilterChain;
+import org.springframework.security.web.csrf.HttpSessionCsrfTokenRepository;
 
-/** The site of ../../walks/README.md, with Spring Security's form, logout and "remember me". */
+/** The site of ../../walks/SITES.md, with Spring Security's form, logout and "remember me". */
 @SpringBootConfiguration(proxyBeanMethods = false)
 @EnableAutoConfiguration
 @Import(AccountPages.class)
@@ -56,9 +57,14 @@ class Accounts {
   SecurityFilterChain security(HttpSecurity http, @Value("${SECRET_KEYS}") String keys)
       throws Exception {
     String key = keys.split(",")[0];
-    return http.csrf(csrf -> csrf.disable())
+    var tokens = new HttpSessionCsrfTokenRepository();
+    tokens.setParameterName("csrf");
+    return http
+        .csrf(csrf -> csrf.csrfTokenRepository(tokens)
+            .requireCsrfProtectionMatcher(request -> request.getParameter("csrf") != null))
         .authorizeHttpRequests(pages -> pages
-            .requestMatchers("/view", "/save", "/reset", "/signup", "/update", "/error").permitAll()
+            .requestMatchers("/view", "/form", "/save", "/reset", "/error").permitAll()
+            .requestMatchers("/signup", "/rehash", "/update").permitAll()
             .anyRequest().authenticated())
         .formLogin(form -> form
             .successHandler((request, response, user) ->
