@@ -41,11 +41,26 @@ void Sweeper::SweepSlice(bool served) {
   const int64_t limit_us = slices_.LimitUs(began_us, served, kShare);
   int64_t now_us = began_us;
   for (size_t steps = 0; steps < kStepsMax; ++steps) {
-    more_ = !shard_.Sweep(kStepUnits);
+    const bool has_freed = shard_.Sweep(kStepUnits);
+    const bool has_emptied = SweepTimedOut();
+    more_ = !has_freed || !has_emptied;
     now_us = clock_.MonotonicUs();
     if (!more_ || now_us - began_us >= limit_us) break;
   }
   meter_.AddSweep(began_us, now_us, more_);
+}
+
+/// Returns false if work remains.
+bool Sweeper::SweepTimedOut() {
+  constexpr size_t kStepSessions = 32;
+  constexpr size_t kStepLogBytes = 64 << 10;
+  const SessionSpace& sessions = shard_.keys().sessions();
+  if (!sessions.used_remembering() || !shard_.LogsEvictions()) return true;
+  if (!shard_.HasLogSpace(kStepLogBytes)) return true;
+  const bool is_done =
+      timed_out_.Step(sessions, shard_.now(), shard_.steady(), kStepSessions, batch_);
+  shard_.Commit(batch_);
+  return is_done;
 }
 
 // Arms the sweep timer unless it is already due sooner. Restarting the timer in each iteration

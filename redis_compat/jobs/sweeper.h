@@ -9,13 +9,14 @@
 #include "store/base/time.h"
 #include "store/env/clock.h"
 #include "store/env/scheduler.h"
+#include "store/operations/sessions/timed_out.h"
 #include "store/shard/shard.h"
 
 namespace cloakroom {
 
-/// Frees a shard's expired and lazily deleted data, one slice per iteration. Runs once per
-/// millisecond, the resolution of the shard's clock, and in every iteration while there is a
-/// backlog. A timer schedules an iteration for the next expiry.
+/// Frees a shard's expired and lazily deleted data, and the fields of timed-out devices, one slice
+/// per iteration. Runs once per millisecond, the resolution of the shard's clock, and in every
+/// iteration while there is a backlog. A timer schedules an iteration for the next expiry.
 class Sweeper {
  public:
   Sweeper(Clock& clock, Scheduler& scheduler, Shard& shard, LoopMeter& meter,
@@ -38,6 +39,7 @@ class Sweeper {
   static constexpr size_t kStepsMax = 256;  // per slice, however fast the steps are
 
   void SweepSlice(bool served);
+  [[nodiscard]] bool SweepTimedOut();
   void Arm(TimeMs delay_ms);
   void ArmForDue(TimeMs now);
 
@@ -46,6 +48,8 @@ class Sweeper {
   LoopMeter& meter_;
   const UpkeepSlices& slices_;
   std::unique_ptr<Timer> timer_;
+  TimedOutSweep timed_out_;
+  WriteBatch batch_;
   TimeMs timer_due_ms_ = 0;  // when timer_ fires; 0: it is stopped
   TimeMs swept_ms_ = 0;      // store time of the last slice
   bool more_ = false;

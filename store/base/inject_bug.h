@@ -206,9 +206,11 @@ enum class Bug : uint8_t {
   kScatteredIgnoresBlock,  // nor is a login outside the user's shard
   kBlocksInOneRound,       // other shards may end a user's sessions before the block is stored
   // Remembered sessions.
-  kMoveForgetsRemembered,  // a session that changes shards expires with its token
-  kTabsResumeApart,        // each tab that resumes a session replaces the token of the others
-  kResumeMeetsOwnId,       // a resent RESUME is refused for the id that it has taken itself
+  kMoveForgetsRemembered,   // a session that changes shards expires with its token
+  kTabsResumeApart,         // each tab that resumes a session replaces the token of the others
+  kResumeMeetsOwnId,        // a resent RESUME is refused for the id that it has taken itself
+  kRunningSessionGivesWay,  // under `on-limit reject`, a login ends a session that is in use
+  kTimedOutBlocksLogin,     // a timed-out device in another shard keeps its user from logging in
   // Repeated rotations.
   kFirstUseIsAsynchronous,  // a token's first use is answered before the replicas have it
   kSecondUseOvertakes,      // so is another use that follows it at once

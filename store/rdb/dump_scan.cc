@@ -174,7 +174,7 @@ void DumpScan::OnSession(const CapturedSession& session) {
   CHECK(ns.names.get() == &session.names);
   uint64_t count = 0;
   part_.clear();
-  ForEachColumn(session.view, ns, options_.wall_offset_ms,
+  ForEachColumn(session.view.ShownAt(time_), ns, options_.wall_offset_ms,
                 [&](std::string_view name, std::string_view value) {
                   AppendColumn(part_, name, value);
                   ++count;

@@ -202,6 +202,8 @@ class Shard {
   /// the iteration's time budget. Logs an empty record if a deadline or one second has passed since
   /// the newest record. Does about `budget` units of work, and returns false if more remain.
   bool Sweep(size_t budget);
+  /// Whether the shard may log changes that no client has asked for, such as evictions.
+  [[nodiscard]] bool LogsEvictions() const;
   /// Expires the entries due at now(), so that their events are published before a command finds
   /// them missing. Call before commands read. Nearly free if nothing is due.
   void EndDue(size_t budget);
@@ -217,7 +219,6 @@ class Shard {
   void Write(const RecordHeader& header, std::string_view ops);
   [[nodiscard]] Evictor::Outcome EvictFor(MemoryLimit limit, size_t bytes);
   [[nodiscard]] Evictor::Outcome RunEvictor(MemoryLimit limit, size_t bytes);
-  [[nodiscard]] bool LogsEvictions() const;
   void OffsetGrowth();
   bool EvictHistoryLocally(size_t bytes_max);
   [[nodiscard]] bool EvictExcess(size_t budget);

@@ -152,6 +152,7 @@ MAY_INCLUDE = {
                           "redis_compat/connections", "redis_compat/command", "redis_compat/config",
                           "redis_compat/dispatch", "redis_compat/migrate",
                           "redis_compat/migrate/copy_out", "store/keyspace/idle_compressor.h",
+                          "store/operations/sessions/timed_out.h",
                           "store/persistence", "store/rdb", "store/replication", "store/shard",
                           "redis_compat/jobs/backup", "store/cluster/topology",
                           "store/snapshot/snapshot_format.h", "store/env"],

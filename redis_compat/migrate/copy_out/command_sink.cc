@@ -235,7 +235,7 @@ void CommandSink::PutSessionPart(const StatePart& part) {
   const SessionSpace::Found found = keys_.sessions().Find(session, now_);
   if (found.state != SessionSpace::TokenState::kLive || found.old_token) return;
   BeginMany("HSET", key);
-  ForEachColumn(found.view, keys_.sessions().NamespaceOf(found.view), wall_offset_ms_,
+  ForEachColumn(found.view.ShownAt(now_), keys_.sessions().NamespaceOf(found.view), wall_offset_ms_,
                 [this](std::string_view name, std::string_view value) {
                   AddArg(name);
                   AddArg(value);

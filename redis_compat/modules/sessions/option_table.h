@@ -131,6 +131,7 @@ enum class Joint : uint8_t { kOptional, kRequired, kOr, kAnd, kAndMaybe };
   X(WithScanned, with_scanned, Flag("WITHSCANNED"))                                   \
   X(IfHandle, if_handle, Text("IFHANDLE handle", kShown))                             \
   X(Replace, replace, Flag("REPLACE"))                                                \
+  X(Keep, keep, Flag("KEEP"))                                                         \
   X(Restart, restart, Flag("RESTART"))                                                \
   X(Order, order, Names("ORDER n field [field ...]", kHidden))                        \
   X(Joined, joined, Flag("JOINED"))                                                   \

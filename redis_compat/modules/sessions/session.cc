@@ -223,7 +223,7 @@ constexpr CommandSpec kSession[] = {
               "Gives a remembered session a new token, and deletes its fields",
               Limited<SessionResume>, ByDeviceId(kReadRouting)),
           "0.6.0"),
-    Newer(SessionRow<opt::SessionForget>("session.forget", 3,
+    Newer(SessionRow<opt::SessionForget>("session.forget", -3,
                                          kEnd | kUserSessions | kNoScript | kNoMulti, kSecond,
                                          "Logs out: ends the remembered session of a secret",
                                          SessionForget, ByDeviceId(kRevokeRouting)),

@@ -65,12 +65,13 @@ Result<void> SessionRead(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   const SessionSpace& space = ctx.keys.sessions();
   const Namespace* const ns = space.FindNamespace(args[1]);
-  const FoundSession found = FindByHandle(space, ns, args[2], args[3], ctx.now);
+  FoundSession found = FindByHandle(space, ns, args[2], args[3], ctx.now);
   if (!found.is_device()) return reply.Null();
   if (!space.OwnsAll() && IsOutgoing(space, found, ctx.now)) {
     TRY_VOID(AwaitDepartures(ctx, args[1], args[2]));
     return SessionIsMigrating();
   }
+  found.view = found.view.ShownAt(ctx.now);
   WriteFullSession(ctx, {found, found.view.seen, found.view.deadline()}, *ns, {}, reply);
   return {};
 }

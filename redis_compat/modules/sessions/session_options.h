@@ -23,7 +23,7 @@ using SessionBind = Command<"token", Ns>;
 using SessionProve = Command<"ns id", Proof, For>;
 using SessionRemember = Command<"token seconds", Secret, Ns>;
 using SessionResume = Command<"ns secret", To, Or<Peek>, Idle, Abs, Device, ReportOnly, From>;
-using SessionForget = Command<"ns secret">;
+using SessionForget = Command<"ns secret", Keep>;
 using SessionLoad = Command<"ns id", Joined, WithVersion>;
 using SessionSave = Command<"ns id", Nx, Or<Xx>, Or<IfHandle>, Replace, Restart, User, Or<Logout>,
                             AuthAt, Or<AuthAge>, Idle, Del, Meta, Fields, Order, Seen>;

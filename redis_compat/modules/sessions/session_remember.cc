@@ -89,22 +89,28 @@ Result<void> SessionResume(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// SESSION.FORGET ns secret -> 1 if a session has ended, else 0.
+/// SESSION.FORGET ns secret [KEEP] -> 1 if a session has ended, else 0.
 Result<void> SessionForget(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
+  TRY(const auto& options, opt::SessionForget::Parse(args));
   TRY_VOID(CheckMayRun(ctx, "session.destroy", args[1]));
+  if (options.keep) TRY_VOID(CheckNodesSupport(ctx, "KEEP needs", Feature::kTimedOutDevices));
   const std::string user = UserOfDeviceId(args[2]);
   if (user.empty()) return reply.Integer(0);
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], user));
   const SessionSpace& space = ctx.keys.sessions();
   const std::optional<FoundSession> found = FindRemembered(space, args[1], args[2], ctx.now);
+  bool has_ended = found.has_value();
   if (found) {
     TRY_VOID(AwaitOpenSlot(ctx, found->key));
-    AddEnd(space, space.NamespaceOf(found->view), found->key, SessionEnd::kDestroyed, ctx.now,
-           ctx.batch);
+    if (options.keep)
+      has_ended = EndSecret(space, *found, ctx.now, ctx.batch);
+    else
+      AddEnd(space, space.NamespaceOf(found->view), found->key, SessionEnd::kDestroyed, ctx.now,
+             ctx.batch);
   }
   ApplyAckPolicy(ctx, args[1]);
-  return ReplyEnded(found ? 1 : 0, is_complete, reply);
+  return ReplyEnded(has_ended ? 1 : 0, is_complete, reply);
 }
 
 }  // namespace cloakroom

@@ -6,6 +6,7 @@
 #include "store/base/inject_bug.h"
 #include "store/operations/sessions/quota.h"
 #include "store/operations/sessions/session_rules.h"
+#include "store/operations/sessions/timed_out.h"
 #include "store/rows/user_block.h"
 
 namespace cloakroom {
@@ -149,9 +150,10 @@ bool UserAnswers::Count(NodeId from, const UserMessage& message) {
     for (const UserSession& each :
          sessions.users().Oldest(*ns, message.user, now, nullptr, UserAnswer::kListedMax)) {
       // A newer preset may have shortened the session's lifetime.
-      if (!FindSession(sessions, each.key, now).is_device())
+      const FoundSession found = FindSession(sessions, each.key, now);
+      if (!found.is_device())
         --answer.count;
-      else
+      else if (!message.lists_timed_out || GivesWayToLogin(sessions, found, now))
         answer.sessions.push_back({each.handle, std::max<TimeMs>(now - each.seen, 0)});
     }
   }
@@ -184,8 +186,9 @@ bool UserAnswers::Evict(NodeId from, const UserMessage& message) {
   const bool is_stale = last_counts_[UserHashOf(message)] != job || progress.round > message.round;
   if (message.added_bytes != 0 && progress.ended.empty()) {
     sessions.work().Begin(shard_.now());
+    std::vector<SessionHandle> victims = message.handles;
     const Result<void> fits = CheckQuotaAfterEviction(
-        sessions, {ns, nullptr, message.handles}, message.user, message.added_bytes, shard_.now());
+        sessions, {ns, nullptr, &victims}, message.user, message.added_bytes, shard_.now());
     if (!sessions.work().End()) return false;
     if (!fits) {
       // A duplicate message must not evict again.

@@ -82,6 +82,11 @@ std::shared_ptr<const Evictions> UserChecks::EvictAfter(uint64_t client, RowKey 
   auto node = jobs_.extract(client);
   node.key() = node.mapped().client = UINT64_MAX - node.mapped().number;
   Job& job = jobs_.insert(std::move(node)).position->second;
+  if (job.request.cap.on_limit == OnLimit::kReject) {
+    // The login has taken the place of these devices, so they end even if one resumes meanwhile.
+    job.request.cap.on_limit = OnLimit::kEvict;
+    job.only_victims = job.evicted;
+  }
   job.login = std::move(login);
   job.row = std::move(row);
   return job.evictions = std::make_shared<Evictions>();
@@ -118,7 +123,8 @@ void UserChecks::ResumeEvictions(FunctionRef<bool(const SessionKey& token)> is_p
                                  .until_us = rpc_.DeadlineUs(),
                                  .evictions = std::make_shared<Evictions>(),
                                  .row = row,
-                                 .resumed_victims = pending->victims});
+                                 .only_victims = pending->victims,
+                                 .is_resumed = true});
   }
 }
 
@@ -133,7 +139,7 @@ void UserChecks::DeletePending(const RowKey& row) {
 bool UserChecks::IsEvicting(std::string_view ns, std::string_view user) const {
   return std::ranges::any_of(jobs_, [&](const auto& each) {
     const Job& job = each.second;
-    return job.evictions != nullptr && !job.resumed_victims && job.request.user == user &&
+    return job.evictions != nullptr && !job.is_resumed && job.request.user == user &&
            job.request.ns == ns;
   });
 }
@@ -306,6 +312,10 @@ void UserChecks::Count(Job& job, TimeMs delay_ms) {
   UserMessage message = MessageOf(job, UserMessage::Operation::kCount);
   if (AllSupport(rpc_.peers.topology(), Feature::kSessionTransits))
     message.delay_ms = static_cast<uint16_t>(delay_ms);
+  job.lists_timed_out = job.request.cap.on_limit == OnLimit::kReject &&
+                        AllSupport(rpc_.peers.topology(), Feature::kTimedOutDevices) &&
+                        !InjectBug(Bug::kTimedOutBlocksLogin);
+  message.lists_timed_out = job.lists_timed_out;
   for (const auto& [shard, slot] : slots_) Call(job, shard, message, &UserChecks::OnCounted);
 }
 
@@ -318,8 +328,8 @@ CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
   const TimeMs answered = std::max(std::min(answer.wall, rpc_.ReadAt()), job.asked_wall);
   for (const UserAnswer::Session& each : answer.sessions) {
     std::erase(job.evicted, each.handle);
-    if (job.resumed_victims ? std::ranges::count(*job.resumed_victims, each.handle) > 0
-                            : each.handle != job.request.self)
+    if (job.only_victims ? std::ranges::count(*job.only_victims, each.handle) > 0
+                         : each.handle != job.request.self)
       job.counted.push_back({answered - each.unseen_ms, each.handle, answer.from});
   }
   const int64_t round_us = rpc_.NowUs() - job.asked_us;
@@ -334,16 +344,17 @@ CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
 void UserChecks::Decide(Job& job) {
   DCHECK(job.waiting.empty() && !job.outcome && job.request.cap.max != 0);
   const SessionCap& cap = job.request.cap;
-  const uint64_t live = job.count + (job.request.self || job.resumed_victims ? 0 : 1);
+  const uint64_t live = job.count + (job.request.self || job.is_resumed ? 0 : 1);
   if (live <= cap.max) return Settle(job, {});
-  if (cap.on_limit == OnLimit::kReject)
+  const uint64_t over = live - cap.max;
+  const bool has_enough_timed_out = job.lists_timed_out && job.counted.size() >= over;
+  if (cap.on_limit == OnLimit::kReject && !has_enough_timed_out)
     return Settle(job, Fail(Code::kSessionLimit, "{}", cap.max));
   std::ranges::stable_sort(job.counted, {}, &Counted::seen_wall);
   // A shard lists only its oldest sessions, and one of the listed sessions may be `self`.
-  const uint64_t over = live - cap.max;
   job.counted.resize(std::min<uint64_t>({over, job.counted.size(), UserAnswer::kListedMax - 1}));
   job.counts_again = job.counted.size() < over;
-  // Presets may have expired all the listed sessions, or the resumed victims may have ended.
+  // Presets may have expired all the listed sessions, or the only victims may have ended.
   if (job.counted.empty()) return Settle(job, {});
   for (const Counted& each : job.counted)
     if (job.evicted.size() < kEvictedListedMax) job.evicted.push_back(each.handle);

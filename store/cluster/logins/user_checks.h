@@ -114,15 +114,17 @@ class UserChecks {
     LoginOutcome login{};                    // set between EvictAfter and the end of the login
     std::shared_ptr<Evictions> evictions{};  // receives the result of EvictAfter
     RowKey row{};                            // with `evictions`: the key of the PendingEviction
-    /// Set if the job was resumed. It evicts no other sessions, because later logins may have had a
-    /// higher limit.
-    std::optional<std::vector<SessionHandle>> resumed_victims{};
+    /// If set, the job evicts no other sessions. For a resumed job, later logins may have had a
+    /// higher limit. Under kReject, these are the timed-out devices that made way for the login.
+    std::optional<std::vector<SessionHandle>> only_victims{};
+    bool is_resumed = false;  // ResumeEvictions has started the job
     // The current round of counting or evicting.
     std::set<ShardId> waiting{};  // shards that have not answered
     TimeMs asked_wall = 0;
     int64_t asked_us = 0;
     uint64_t count = 0;
     std::vector<Counted> counted{};  // when evicting: the victims whose shards have not answered
+    bool lists_timed_out = false;    // `counted` has only timed-out devices
     bool counts_again = false;       // another count must follow this round
     std::optional<Result<void>> outcome{};
     int64_t settled_us = 0;

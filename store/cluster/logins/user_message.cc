@@ -18,6 +18,7 @@ std::string Encode(const UserMessage& message) {
   AppendHandles(out, message.handles);
   if (message.added_bytes != 0) AppendInt(out, message.added_bytes);
   if (message.delay_ms) AppendInt(out, *message.delay_ms);
+  if (message.lists_timed_out) AppendInt(out, uint8_t{1});
   if (message.destination) out += message.destination->view();
   return out;
 }
@@ -59,6 +60,7 @@ Result<UserMessage> DecodeUserMessage(std::string_view bytes) {
     message.added_bytes = in.Int<uint64_t>();
   if (in.left() > 0 && message.operation == UserMessage::Operation::kCount)
     message.delay_ms = in.Int<uint16_t>();
+  if (in.left() == 1 && message.delay_ms) message.lists_timed_out = in.Int<uint8_t>() != 0;
   if (in.left() > 0 && (message.delay_ms || message.operation == UserMessage::Operation::kResolve))
     message.destination = ReadKey(in);
   if (!in.ok() || in.left() > 0 || message.user.empty())

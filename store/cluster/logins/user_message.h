@@ -36,6 +36,8 @@ struct UserMessage {
   std::vector<SessionHandle> handles{};  // the sessions that kEvict ends
   /// kCount, with Feature::kSessionTransits: see SessionTransits::DelayDepartures.
   std::optional<uint16_t> delay_ms{};
+  /// With `delay_ms` and Feature::kTimedOutDevices: list only sessions that GivesWayToLogin.
+  bool lists_timed_out = false;
   /// Sent with `delay_ms`, and only by build 8, which evicts before the login: the key under which
   /// the destination will store the session.
   std::optional<SessionKey> destination{};

@@ -61,6 +61,7 @@ enum class Feature : uint8_t {
   kConsumerGroups = 12,
   kRepeatedRotations = 12,  // the policy repeat-rotation
   kStandbyWaits = 13,       // migrations wait for standbys, whose lag the topology records
+  kTimedOutDevices = 13,    // they give way to a login in another shard; SESSION.FORGET ... KEEP
 };
 
 /// The first release that has `feature`.

@@ -8,6 +8,8 @@
 #include "store/base/check.h"
 #include "store/operations/sessions/logout_quota.h"
 #include "store/operations/sessions/remote_login.h"
+#include "store/operations/sessions/session_rules.h"
+#include "store/operations/sessions/timed_out.h"
 #include "store/sessions/value/rotated_token.h"
 #include "store/sessions/value/session_draft.h"
 
@@ -100,9 +102,33 @@ Result<void> CheckWork(const SessionSpace& space) {
 
 void TakeOffEvicted(const SessionSpace& space, const QuotaChange& change, std::string_view user,
                     TimeMs now, Amount& amount) {
-  for (const SessionHandle& handle : change.evicted)
+  if (change.evicted == nullptr) return;
+  for (const SessionHandle& handle : *change.evicted)
     if (const auto key = space.users().FindHandle(*change.ns, user, handle, now))
       amount.TakeOff(space.BytesOf(*space.Find(*key, now).entry));
+}
+
+/// Ends timed-out devices of `user` until nothing is `lacking`, or none is left. Returns the amount
+/// that this frees.
+Amount EndTimedOut(const SessionSpace& space, const QuotaChange& change, std::string_view user,
+                   Amount lacking, TimeMs now, WriteBatch& batch) {
+  std::vector<SessionHandle>& evicted = *change.evicted;
+  const SessionKey* const self = change.old == nullptr ? nullptr : &change.old->key;
+  Amount freed;
+  for (const auto& device :
+       TimedOutDevices(space, *change.ns, user, kEvictedListedMax, self, now)) {
+    if (!lacking.any() || evicted.size() >= kEvictedListedMax) break;
+    if (!space.IsOpen(device.key.slot()) || std::ranges::count(evicted, device.handle) > 0)
+      continue;
+    batch.Require(AckLevel::kReplicas);
+    AddEnd(space, *change.ns, device.key, SessionEnd::kEvicted, now, batch);
+    evicted.push_back(device.handle);
+    const uint64_t bytes = space.BytesOf(*device.entry);
+    lacking.TakeOff(bytes);
+    ++freed.sessions;
+    freed.bytes += static_cast<int64_t>(bytes);
+  }
+  return freed;
 }
 
 /// Enforces the quota for a change. `bytes` returns the session's charged size after the change.
@@ -111,8 +137,8 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
   const Namespace* const ns = change.ns;
   const SessionQuota& whole = space.PolicyOf(ns).quota;
   DCHECK(whole.any() && (change.old == nullptr || change.old->entry != nullptr));
-  if (ns != nullptr && (change.old == nullptr || change.old->view.user != user))
-    TRY_VOID(FitTombstones(space, *ns, user.empty(), now, batch));
+  const bool has_new_owner = change.old == nullptr || change.old->view.user != user;
+  if (ns != nullptr && has_new_owner) TRY_VOID(FitTombstones(space, *ns, user.empty(), now, batch));
   const uint64_t old_bytes = change.old == nullptr ? 0 : space.BytesOf(*change.old->entry);
   Amount need;
   if (whole.sessions != 0 && change.old == nullptr) need.sessions = 1;
@@ -129,19 +155,26 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
   TakeOffEvicted(space, change, user, now, need);
   counts = space.OwnCountsOf(ns, now);
   TRY_VOID(CheckWork(space));
-  const Amount excess = Excess(quota, counts.live, counts.bytes, need);
+  Amount excess = Excess(quota, counts.live, counts.bytes, need);
   if (!excess.any()) return {};
   space.quotas().RecordCrowded(*ns, now);
   const bool is_anonymous = change.old != nullptr && change.old->view.anonymous();
-  const Amount lacking =
+  Amount lacking =
       Excess(quota, counts.live - counts.anonymous,
              counts.bytes - counts.anonymous_bytes + (is_anonymous ? old_bytes : 0), need);
+  if (lacking.any() && has_new_owner && !user.empty() && change.evicted != nullptr) {
+    const Amount freed = EndTimedOut(space, change, user, lacking, now, batch);
+    for (Amount* const amount : {&need, &excess, &lacking}) {
+      amount->sessions -= freed.sessions;
+      amount->bytes -= freed.bytes;
+    }
+  }
   if (lacking.any()) {
     ++ns->counters.refused;
     batch.Clear();
     return Refusal(whole, quota, lacking);
   }
-  EndAnonymous(space, change, need, excess, now, batch);
+  if (excess.any()) EndAnonymous(space, change, need, excess, now, batch);
   return CheckWork(space);
 }
 

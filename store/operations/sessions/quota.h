@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <span>
 #include <string_view>
+#include <vector>
 
 #include "store/base/result.h"
 #include "store/op/session_op.h"
@@ -17,12 +18,15 @@ namespace cloakroom {
 ///
 /// A change that frees at least as much as it adds always fits. Otherwise the least recently
 /// used anonymous sessions are evicted in the same batch. If user sessions alone leave too
-/// little capacity, nothing is evicted and the change is rejected.
+/// little capacity, a login may end timed-out devices of its own user. If that is not enough,
+/// nothing is evicted and the change is rejected.
 struct QuotaChange {
   const Namespace* ns = nullptr;             // nullptr: the namespace does not exist yet
   const SessionSpace::Found* old = nullptr;  // the session that changes; nullptr: it is new
-  std::span<const SessionHandle> evicted{};  // ended in this batch by the session limit
-  const SessionMergeOp* merge = nullptr;     // follows a rotation or an arrival in the batch
+  /// Of a login: what the session limit has ended in this batch. FitQuota adds the devices that it
+  /// ends.
+  std::vector<SessionHandle>* evicted = nullptr;
+  const SessionMergeOp* merge = nullptr;  // follows a rotation or an arrival in the batch
 };
 
 ///   errors  kVerbatim  QUOTA. The batch is cleared, so the session limit evicts nothing either

@@ -44,20 +44,20 @@ bool IsSecretOf(const Remembered& remembered, std::string_view secret) {
   return IsSameSecret(remembered.secret_hash, Truncated(Sha256(secret)));
 }
 
-/// Whether a request may be the twin of the one that stored `remembered.sealed`. After a later
+/// Whether a request may be the duplicate of the one that stored `remembered.sealed`. After a later
 /// password check, it might see what that check has granted.
-bool MayBeTwin(const SessionView& session, const Remembered& remembered, TimeMs now) {
+bool MayBeDuplicate(const SessionView& session, const Remembered& remembered, TimeMs now) {
   const TimeMs sealed_at = session.created + remembered.sealed_at;
-  return now < sealed_at + kTwinMs && session.login_changed_at() <= sealed_at;
+  return now < sealed_at + kDuplicateMs && session.login_changed_at() <= sealed_at;
 }
 
-/// The session's secret, if the caller has it or is the twin of the request that got it.
+/// The session's secret, if the caller has it or is the duplicate of the request that got it.
 std::optional<std::string> KnownSecret(const SessionView& session, const Remembered& remembered,
                                        std::string_view token,
                                        std::optional<std::string_view> given, TimeMs now) {
   if (session.created + remembered.until <= now) return std::nullopt;
   if (given && IsSecretOf(remembered, *given)) return std::string(*given);
-  if (!MayBeTwin(session, remembered, now)) return std::nullopt;
+  if (!MayBeDuplicate(session, remembered, now)) return std::nullopt;
   std::string secret = DeviceId(session, Sealed(token, remembered.secret_hash, remembered.sealed));
   return IsSecretOf(remembered, secret) ? std::optional(secret) : std::nullopt;
 }
@@ -163,7 +163,7 @@ Result<std::optional<IssuedSecret>> RememberSession(const SessionSpace& space,
       secret = DeviceId(session, bytes);
       hash = Truncated(Sha256(*secret));
       sealed = Sealed(token.text, hash, bytes);
-      DCHECK(Sealed(token.text, hash, sealed) == bytes);  // as KnownSecret reads it for a twin
+      DCHECK(Sealed(token.text, hash, sealed) == bytes);  // as KnownSecret reads it for a duplicate
       device.remembered = {0, hash, std::max<TimeMs>(now - session.created, 0), sealed};
     }
     device.remembered->until = std::max<TimeMs>(session.abs_start + abs_ms - session.created, 1);
@@ -193,6 +193,20 @@ bool MayResume(const SessionSpace& space, const FoundSession& found, TimeMs now)
   return found.is_device() && !IsOverPreset(space, found.view, now);
 }
 
+bool EndSecret(const SessionSpace& space, const FoundSession& found, TimeMs now,
+               WriteBatch& batch) {
+  if (found.state != SessionSpace::TokenState::kLive) {
+    AddEnd(space, space.NamespaceOf(found.view), found.key, SessionEnd::kDestroyed, now, batch);
+    return true;
+  }
+  SessionDevice device = space.DeviceOf(found.view);
+  device.remembered.reset();
+  // Mark the session as used, or a cancelled cross-shard move would restore the secret.
+  RecordUseInMemory(found, now);
+  Add(batch, DeviceChange(found.key, found.view.version, device).op());
+  return false;
+}
+
 bool IsResumed(const SessionSpace& space, const SessionView& session) {
   return space.DeviceOf(session).resumed_auth == AuthOffset(session) + 1;
 }
@@ -205,7 +219,7 @@ Result<IssuedSession> ResumeSession(const SessionSpace& space, const FoundSessio
   SessionDevice device = space.DeviceOf(session);
   CHECK(device.remembered.has_value());
   Remembered& remembered = *device.remembered;
-  if (!found.is_dormant && MayBeTwin(session, remembered, now) &&
+  if (!found.is_dormant && MayBeDuplicate(session, remembered, now) &&
       !InjectBug(Bug::kTabsResumeApart)) {
     // The key differs if the token has been renewed since.
     std::string token = Sealed(request.secret, HashInKey(found.key), remembered.sealed);
@@ -219,7 +233,7 @@ Result<IssuedSession> ResumeSession(const SessionSpace& space, const FoundSessio
   TRY_VOID(CheckUnused(space, next, now));
   SessionPutOp put = Restarted(space, found, request, now);
   const std::string sealed = Sealed(request.secret, HashInKey(next), token);
-  DCHECK(Sealed(request.secret, HashInKey(next), sealed) == token);  // as a twin reads it
+  DCHECK(Sealed(request.secret, HashInKey(next), sealed) == token);  // as a duplicate reads it
   remembered.sealed_at = std::max<TimeMs>(now - session.created, 0);
   remembered.sealed = sealed;
   device.resumed_auth = AuthOffset(session) + 1;

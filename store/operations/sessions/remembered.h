@@ -13,11 +13,12 @@ namespace cloakroom {
 /// it. The session's entry lasts as long as the secret, while its token keeps its own timeouts. The
 /// secret's hash is part of the entry, so whatever ends the session ends the secret.
 ///
-/// A browser may send the same request from several tabs, and keep any of the replies. For kTwinMs,
-/// such *twins* get the same answer. The entry holds that answer encrypted with the credential that
-/// the first request presented, so the log and snapshots reveal neither secrets nor tokens.
+/// A browser may send the same request from several tabs, and keep any of the replies. For
+/// kDuplicateMs, such *duplicates* get the same answer. The entry holds that answer encrypted with
+/// the credential that the first request presented, so the log and snapshots reveal neither secrets
+/// nor tokens.
 
-inline constexpr TimeMs kTwinMs = 10 * kSecondMs;
+inline constexpr TimeMs kDuplicateMs = 10 * kSecondMs;
 
 struct RememberRequest {
   TimeMs for_ms = 0;                         // in [0, kSpanMsMax]; 0 removes the secret
@@ -46,6 +47,10 @@ struct IssuedSecret {
 /// Whether the preset lets a session from FindRemembered be resumed.
 [[nodiscard]] bool MayResume(const SessionSpace& space, const FoundSession& found, TimeMs now);
 
+/// Ends the secret of a session from FindRemembered, but not its token. A session whose token has
+/// timed out ends too. Returns whether it has.
+bool EndSecret(const SessionSpace& space, const FoundSession& found, TimeMs now, WriteBatch& batch);
+
 /// Whether the session was resumed after its last password check. That check then does not vouch
 /// for whoever has the token.
 [[nodiscard]] bool IsResumed(const SessionSpace& space, const SessionView& session);
@@ -58,7 +63,7 @@ struct ResumeRequest {
   std::optional<TimeMs> abs_ms{};      // in [1, kSpanMsMax]; from now; default: the policy's
 };
 /// Gives the session a new token, ends all earlier ones, and deletes its fields. It keeps its
-/// handle, meta and secret, and the time of its last password check. A twin changes nothing.
+/// handle, meta and secret, and the time of its last password check. A duplicate changes nothing.
 ///   found   a session that MayResume, in an open slot
 ///   errors  kVerbatim  EXISTS, and those of FitQuota
 [[nodiscard]] Result<IssuedSession> ResumeSession(const SessionSpace& space,

@@ -238,7 +238,7 @@ Result<IssuedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp
   const SessionMergeOp merge = {op.key, op.version, changes.deleted, changes.meta, changes.fields};
   if (policy.quota.any())
     TRY_VOID(
-        FitQuota(space, {ns, nullptr, issued.evicted, merges ? &merge : nullptr}, op, now, batch));
+        FitQuota(space, {ns, nullptr, &issued.evicted, merges ? &merge : nullptr}, op, now, batch));
   // Check the tombstone last, so that a retry after a lost reply gets the original error.
   if (found.state == SessionSpace::TokenState::kEnded)
     return Fail(Code::kVerbatim, "TRYAGAIN The other shard has not accepted the session");

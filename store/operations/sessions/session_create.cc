@@ -114,7 +114,7 @@ Result<IssuedSession> CreateSession(const SessionSpace& space, const SessionRequ
     slot = SlotOf(request.user);
   }
   if (space.PolicyOf(ns).quota.any()) [[unlikely]]
-    TRY_VOID(FitQuota(space, {ns, nullptr, issued.evicted}, op, now, batch));
+    TRY_VOID(FitQuota(space, {ns, nullptr, &issued.evicted}, op, now, batch));
   issued.token = IssueToken(slot, random);
   op.key = KeyOfToken(issued.token);
   DCHECK(request.user.empty() || op.key.slot() == SlotOf(request.user));
@@ -154,7 +154,7 @@ Result<PutSessionResult> PutSession(const SessionSpace& space, const PresentedTo
     TRY(evicted, EnforceLimit(space, ns, request.user, request.cap, nullptr, now, batch));
   }
   if (space.PolicyOf(ns).quota.any()) [[unlikely]]
-    TRY_VOID(FitQuota(space, {ns, exists ? &found : nullptr, evicted}, op, now, batch));
+    TRY_VOID(FitQuota(space, {ns, exists ? &found : nullptr, &evicted}, op, now, batch));
   if (!exists) {
     op.key = token.key;
     // The handle is random and not derived from the key. If the token can be guessed, so can the

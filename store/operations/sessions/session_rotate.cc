@@ -150,7 +150,7 @@ Result<IssuedSession> ReplaceToken(const SessionSpace& space, const PresentedTok
   }
   if (policy.quota.any()) [[unlikely]]
     TRY_VOID(
-        FitQuota(space, {&ns, &found, issued.evicted, merge ? &*merge : nullptr}, op, now, batch));
+        FitQuota(space, {&ns, &found, &issued.evicted, merge ? &*merge : nullptr}, op, now, batch));
   issued.token = request.to ? std::string(request.to->text) : Successor(token, op.nonce, request);
   op.next = KeyOfToken(issued.token);
   DCHECK(op.next.slot() == op.nonce.slot());  // or IsOutgoing would take the session for parked

@@ -11,6 +11,7 @@
 #include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/repeated_rotation.h"
 #include "store/operations/sessions/session.h"
+#include "store/operations/sessions/timed_out.h"
 #include "store/operations/sessions/undelivered.h"
 #include "store/sessions/value/session_draft.h"
 
@@ -291,19 +292,27 @@ Result<std::vector<SessionHandle>> EnforceLimit(const SessionSpace& space, const
   const std::set<SessionKey> cut = EndOverByPreset(space, *ns, user, now, batch);
   live -= cut.size();
   if (live <= cap->max) return evicted;
-  if (cap->on_limit == OnLimit::kReject) return Fail(Code::kSessionLimit, "{}", cap->max);
-  if (!InjectBug(Bug::kEvictionIsAsynchronous)) batch.Require(AckLevel::kReplicas);
   const size_t over = live - cap->max;
-  if (over > kEndedEachMax && cap->max <= kKeptMax)
-    if (auto trimmed = Trim(space, *ns, user, cap->max, over, self, cut, now, batch))
-      return *std::move(trimmed);
-  for (const UserSession& oldest :
-       space.users().Oldest(*ns, user, now, self, std::min(over + cut.size(), kEndedAtOnceMax))) {
+  const bool rejects = cap->on_limit == OnLimit::kReject;
+  std::vector<UserSessions::LiveSession> victims;
+  if (rejects) {
+    victims = TimedOutDevices(space, *ns, user, over, self, now);
+    if (victims.size() < over) return Fail(Code::kSessionLimit, "{}", cap->max);
+  }
+  if (!InjectBug(Bug::kEvictionIsAsynchronous)) batch.Require(AckLevel::kReplicas);
+  if (!rejects) {
+    if (over > kEndedEachMax && cap->max <= kKeptMax)
+      if (auto trimmed = Trim(space, *ns, user, cap->max, over, self, cut, now, batch))
+        return *std::move(trimmed);
+    victims =
+        space.users().Oldest(*ns, user, now, self, std::min(over + cut.size(), kEndedAtOnceMax));
+  }
+  for (const UserSession& oldest : victims) {
     // Skip sessions in a slot that is being handed over, because the change would not reach the new
     // owner. The cross-shard limit check after the login evicts them instead.
     if (cut.count(oldest.key) > 0 || !space.IsOpen(oldest.key.slot())) continue;
     AddEnd(space, *ns, oldest.key, SessionEnd::kEvicted, now, batch);
-    evicted.push_back(oldest.handle);
+    if (evicted.size() < kEvictedListedMax) evicted.push_back(oldest.handle);
   }
   return evicted;
 }

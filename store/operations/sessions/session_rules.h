@@ -102,7 +102,8 @@ void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& ke
 /// Enforces the session limit for one more session of `user` by evicting the least recently
 /// seen ones. `self`, if given, is an already counted session that is kept. Returns up to
 /// kEvictedListedMax evicted handles, least recently seen first. The cost is bounded: if the
-/// limit is above 256, one call evicts at most 256 sessions.
+/// limit is above 256, one call evicts at most 256 sessions. Under kReject, it evicts only
+/// TimedOutDevices, and only if that is enough.
 ///   errors  kSessionLimit
 [[nodiscard]] Result<std::vector<SessionHandle>> EnforceLimit(
     const SessionSpace& space, const Namespace* ns, std::string_view user,

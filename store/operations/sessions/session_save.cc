@@ -167,7 +167,7 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id
   // session.
   op.user = user.empty() ? old_user : user;
   if (policy.quota.any()) [[unlikely]]
-    TRY_VOID(FitQuota(space, {ns, old, evicted}, op, now, batch));
+    TRY_VOID(FitQuota(space, {ns, old, &evicted}, op, now, batch));
   op.user = user;
   if (!begins)
     KeepUnread(old->view, op);

@@ -12,6 +12,15 @@
 #include "store/sessions/value/session_draft.h"
 
 namespace cloakroom {
+namespace {
+
+/// The part of `changes` that applies to `found`. A timed-out device takes no fields.
+SetSessionRequest ChangesFor(const FoundSession& found, SetSessionRequest changes) {
+  if (found.is_dormant) changes.deleted = changes.fields = {};
+  return changes;
+}
+
+}  // namespace
 
 FoundSession FindByHandle(const SessionSpace& space, const Namespace* ns, std::string_view user,
                           std::string_view handle, TimeMs now) {
@@ -69,7 +78,8 @@ bool Enlarges(const SessionSpace& space, std::span<const FoundSession> sessions,
   return std::ranges::any_of(sessions, [&](const FoundSession& found) {
     draft.Load(found.view, *space.NamespaceOf(found.view).names);
     const uint64_t before = draft.meta.Bytes() + draft.fields.Bytes();
-    draft.SetItems(SessionMergeOp{found.key, 0, changes.deleted, changes.meta, changes.fields});
+    const SetSessionRequest own = ChangesFor(found, changes);
+    draft.SetItems(SessionMergeOp{found.key, 0, own.deleted, own.meta, own.fields});
     return draft.meta.Bytes() + draft.fields.Bytes() > before;
   });
 }
@@ -83,8 +93,9 @@ Result<void> UpdateSessions(const SessionSpace& space, std::span<const FoundSess
   for (const FoundSession& found : sessions) {
     DCHECK(found.is_device() && found.view.ns == sessions.front().view.ns);
     if (changes.if_version) TRY_VOID(CheckVersion(found.view, changes.if_version));
-    TRY(const std::optional<SessionMergeOp> change, MergeOf(space, found, changes));
-    if (!is_recorded || (!change && InjectBug(Bug::kUpdateSkipsAbsent))) {
+    TRY(const std::optional<SessionMergeOp> change,
+        MergeOf(space, found, ChangesFor(found, changes)));
+    if (!is_recorded || found.is_dormant || (!change && InjectBug(Bug::kUpdateSkipsAbsent))) {
       if (change) merges.push_back(*change);
       continue;
     }

@@ -34,7 +34,8 @@ struct SessionSlice {
                                        std::string_view user, std::optional<SessionHandle> from,
                                        const SetSessionRequest& changes, TimeMs now);
 
-/// Merges fields and meta into live sessions of one user, without recording a use.
+/// Merges fields and meta into live sessions of one user, without recording a use. A timed-out
+/// device takes only the meta.
 ///   records_names  whether all nodes can read the record of updated_fields.h
 ///   errors  kVersionConflict, kTooBig, and those of FitQuota. No session is changed then
 [[nodiscard]] Result<void> UpdateSessions(const SessionSpace& space,

@@ -105,6 +105,13 @@ struct SessionView {
   [[nodiscard]] TimeMs login_changed_at() const { return std::max(abs_start, auth_at); }
   /// When the session's token times out. The entry of a remembered session may last longer.
   [[nodiscard]] TimeMs deadline() const { return seen + idle_ms < abs() ? seen + idle_ms : abs(); }
+  /// The session as clients see it. A remembered one loses its fields when its token times out,
+  /// although the primary removes them only a little later.
+  [[nodiscard]] SessionView ShownAt(TimeMs now) const {
+    SessionView shown = *this;
+    if (deadline() <= now) shown.field_count = 0;
+    return shown;
+  }
   /// Whether a use at `time` with this idle timeout leaves the value as it is.
   [[nodiscard]] bool SlidesInPlace(TimeMs time, TimeMs idle) const {
     return idle == idle_ms && time >= seen && time + idle <= abs() && (flags & kSeen) == 0;

@@ -45,6 +45,22 @@ class OneServer(InFolder):
             self.assertEqual(len(client.call("SESSION.GET", resume(client, secret, "IDLE", "600"),
                                              "BRIEF")), 2)
 
+    def test_fields_of_a_timed_out_device_leave_memory_and_new_files(self) -> None:
+        client = self.start()
+        token = client.call("SESSION.CREATE", "web", "ana", "FIELDS", 1, "key", "private" * 500)[1]
+        secret = client.call("SESSION.REMEMBER", token, WEEK)[1]
+
+        def is_exported() -> bool:
+            client.call("SAVE")
+            return b"privateprivate" in pathlib.Path(self.folder, "dump.rdb").read_bytes()
+
+        client.call("CONFIG", "SET", "rdbcompression", "no")
+        self.assertTrue(is_exported())
+        client.call("SESSION.TOUCH", token, "IDLE", 1)
+        wait_for(lambda: named(client.call("SESSION.STATS", "web"))[b"bytes"] < 200)
+        self.assertFalse(is_exported())
+        self.assertTrue(resume(client, secret))
+
     def test_resume_checks_the_binding_which_can_be_refreshed_after_a_timeout(self) -> None:
         client = self.start("--test-mode", "yes")
         browser = Browser(client, "web").bind()

@@ -165,6 +165,9 @@ void RefreshDevice(Episode& episode);
 /// A remembered session outlives its token wherever it moves, and is one device for all the tabs
 /// that resume it. Whatever ends it ends its secret.
 void ResumeInTabs(Episode& episode);
+/// Under `on-limit reject`, timed-out devices in any shard give way to their user's logins, and
+/// running sessions do not.
+void LogInBesideTimedOut(Episode& episode);
 
 // preset_episodes.cc
 

@@ -203,6 +203,11 @@ INSTANTIATE_TEST_SUITE_P(Remembered, WorkloadPlantedTest,
                                          std::pair(Bug::kResumeKeepsMark, "ResumeKeepsMark"),
                                          std::pair(Bug::kResumeMeetsOwnId, "ResumeMeetsOwnId")),
                          kName);
+INSTANTIATE_TEST_SUITE_P(
+    TimedOut, WorkloadPlantedTest,
+    testing::Values(std::pair(Bug::kRunningSessionGivesWay, "RunningSessionGivesWay"),
+                    std::pair(Bug::kTimedOutBlocksLogin, "TimedOutBlocksLogin")),
+    kName);
 INSTANTIATE_TEST_SUITE_P(Presets, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kPresetHidesSecret, "PresetHidesSecret"),
                                          std::pair(Bug::kPresetHidesUpdate, "PresetHidesUpdate")),

@@ -145,15 +145,17 @@ TEST_P(ClusterWorkloadTest, Holds) {
 }
 
 const auto kWorkloadName = [](const auto& param_info) { return std::string(param_info.param); };
-INSTANTIATE_TEST_SUITE_P(
-    Alone, ClusterWorkloadTest,
-    testing::Values("Rows", "Transit", "LatePuts", "StaleLogins", "Blocks", "Matches", "Devices",
-                    "FirstStray", "Caps", "Pipelines", "Atomic", "Memory", "Pauses", "Outages",
-                    "Pages", "Reuse", "Sockets", "Backups", "Connections", "Detours", "Evictions",
-                    "ReplicaReads", "Refusals", "Except", "FinalEvictions", "FinalRevocations",
-                    "LateRevocations", "Updates", "FinalUpdates", "Remembered", "Unread",
-                    "Admission", "QueuedLogins", "Phones", "Seen", "Presets", "TimeLimits"),
-    kWorkloadName);
+INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
+                         testing::Values("Rows", "Transit", "LatePuts", "StaleLogins", "Blocks",
+                                         "Matches", "Devices", "FirstStray", "Caps", "Pipelines",
+                                         "Atomic", "Memory", "Pauses", "Outages", "Pages", "Reuse",
+                                         "Sockets", "Backups", "Connections", "Detours",
+                                         "Evictions", "ReplicaReads", "Refusals", "Except",
+                                         "FinalEvictions", "FinalRevocations", "LateRevocations",
+                                         "Updates", "FinalUpdates", "Remembered", "TimedOut",
+                                         "Unread", "Admission", "QueuedLogins", "Phones", "Seen",
+                                         "Presets", "TimeLimits"),
+                         kWorkloadName);
 
 INSTANTIATE_TEST_SUITE_P(Tracking, ClusterWorkloadTest, testing::Values("Caches"), kWorkloadName);
 

@@ -67,6 +67,7 @@ const std::vector<Workload>& Workloads() {
       {"FinalUpdates", {UpdateFinally}},
       {"Devices", {RefreshDevice}},
       {"Remembered", {ResumeInTabs}},
+      {"TimedOut", {LogInBesideTimedOut}},
       {"Phones", {LoseRefreshReplies, RaceFirstUse, RaceFirstUse}},
       {"Unread", {ReadFirstAtReplica}},
       {"Admission", {RefuseWithoutTrace}},

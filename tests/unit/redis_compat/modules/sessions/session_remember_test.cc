@@ -78,7 +78,6 @@ TEST_F(SessionRememberTest, TokenKeepsItsTimeoutsWhileTheDeviceStaysListed) {
   EXPECT_EQ(h.Run("SESSION.CHECK", "shop", "USERS", "1", "ana", handle), "*1\r\n$-1\r\n");
   EXPECT_EQ(h.Records(), records);
   EXPECT_TRUE(IsListed() && Has(h.Run("SESSION.LIST", "shop", "ana"), "remembered"));
-  EXPECT_EQ(h.Run("SESSION.CREATE", "shop", "ana", "MAX", "1", "REJECT"), "-SESSLIMIT 1\r\n");
 }
 
 TEST_F(SessionRememberTest, ResumeKeepsTheDeviceButNotItsFieldsOrTokens) {
@@ -205,6 +204,19 @@ TEST_F(SessionRememberTest, WhateverEndsTheDeviceEndsTheSecret) {
     EXPECT_FALSE(IsValid(secret) || IsListed()) << ending[0];
     EXPECT_EQ(Resume(), "");
   }
+}
+
+TEST_F(SessionRememberTest, ForgetWithKeepSparesOnlyARunningSession) {
+  EXPECT_EQ(h.Run("SESSION.FORGET", "shop", secret, "KEEP"), ":0\r\n");
+  EXPECT_TRUE(!IsValid(secret) && Has(h.Run("SESSION.GET", token), "cart"));
+  h.clock.Advance(30 * kMinuteMs);
+  EXPECT_FALSE(IsListed()) << "nothing can resume it any more";
+
+  LogIn();
+  h.clock.Advance(30 * kMinuteMs);
+  EXPECT_EQ(h.Run("SESSION.FORGET", "shop", secret + "A", "KEEP"), ":0\r\n");
+  EXPECT_EQ(h.Run("SESSION.FORGET", "shop", secret, "KEEP"), ":1\r\n");
+  EXPECT_FALSE(IsValid(secret) || IsListed());
 }
 
 TEST_F(SessionRememberTest, SecretOpensNothingElse) {
