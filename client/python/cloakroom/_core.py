@@ -1,4 +1,5 @@
-"""The session logic for one request, independent of frameworks and I/O.
+"""The session logic for one request, independent of frameworks and I/O. Each adapter has one
+RequestSession for a request, and calls it `core`. The public module core.py is one such adapter.
 
 Each operation returns a Plan: a generator of commands that a blocking or asyncio client executes.
 Once the generator finishes, the change is stored on the server.
@@ -78,8 +79,8 @@ class RequestSession(Reader, Login):
         """Saves the changes. Changing or removing the user in `data` logs in or out.
 
         If another request has logged out since this one read the session, a merge stores nothing
-        and raises NoSession: see `Record._write`. The request keeps its dead token, so it starts no
-        new session, and neither sets nor deletes the cookie on that account.
+        and raises NoSession: see `Record._send_write`. The request keeps its dead token, so it
+        starts no new session, and neither sets nor deletes the cookie on that account.
 
         force          writes even if nothing has changed, which extends the session
         is_unassigned  tells the keys that the application has not assigned. If such a value was

@@ -84,7 +84,8 @@ class Issuer(Record, DeviceState):
         return self.has_ended and self.state is ENDED
 
     def _possible_ids(self) -> str | None:
-        """The old id is valid if the command has not run, and the unconfirmed id if it has."""
+        """The old id is valid if the command has not run, and the unconfirmed id if it has. Their
+        order does not matter, and differs between the packages: each reader tries both."""
         invariant(self._unconfirmed_id is not None, "An unknown outcome has an unconfirmed id")
         if not self.token:
             return self._unconfirmed_id
@@ -186,7 +187,7 @@ class Issuer(Record, DeviceState):
         if self._has_newest_field:
             private = private | {NEWEST: tag(token)}
         changes = self._changes(new, private, also_remove)
-        rotate = functools.partial(self._write, "ROTATE", "TO", token, *args, *changes)
+        rotate = functools.partial(self._send_write, "ROTATE", "TO", token, *args, *changes)
         return functools.partial(self.store.rotate_once, self.token, rotate)
 
     def _rotate(self, token: str, user: str, new: Snapshot, rotation: Plan[Any]) -> Plan[None]:

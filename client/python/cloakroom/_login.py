@@ -133,7 +133,7 @@ class Login(Issuer):
         cookie = self._followed_cookie()
         if cookie and self._cookie_use is not CookieUse.NONE:
             try:
-                yield from self._log_in_with_derived_id(cookie, user, new, is_reauth)
+                yield from self._log_in_replacing_cookie(cookie, user, new, is_reauth)
                 return
             except (NoSession, Exists, Quota):
                 # Another request has replaced or ended the cookie id first, or the namespace has
@@ -148,10 +148,10 @@ class Login(Issuer):
                     return
         yield from self._log_in_with_random_id(user, new, is_reauth)
 
-    def _log_in_with_derived_id(self, cookie: RequestCookie, user: str, new: Snapshot,
-                                is_reauth: bool) -> Plan[None]:
+    def _log_in_replacing_cookie(self, cookie: RequestCookie, user: str, new: Snapshot,
+                                 is_reauth: bool) -> Plan[None]:
         """Logs in as the request that replaces the cookie id. Raises NoSession or Exists if another
-        request has done so. Without a form or a secret, the new id is random even here."""
+        request has done so. The new id is the derived id, or random without a form or a secret."""
         if self._can_rotate_to(user) and self._cookie_use is not CookieUse.ENDED:
             try:
                 yield from self._rotate_session(user, new)

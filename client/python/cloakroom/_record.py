@@ -49,7 +49,10 @@ class Record:
         self.state = state
         self.token: str | None = None  # The current id.
         self.user = ""  # The session's user according to the server.
-        self.handle = ""  # Names the device under all of its tokens. Empty while it is unknown.
+        # The session's public name, as in a list of devices. It opens nothing, and stays the same
+        # when the token is replaced. A logout that keeps the session gives it a new handle, so a
+        # handle never outlives its login. Empty while it is unknown.
+        self.handle = ""
         # These two uphold the rule "an update of all sessions stays". From each write, the server
         # leaves out the keys that were updated after `seen_version`, unless that is 0. This object
         # leaves out `updated_keys`, which are the updated keys that it already knows.
@@ -148,7 +151,7 @@ class Record:
     def _merge(self, new: Snapshot, mutated_keys: Sequence[str] = (),
                meta: Mapping[str, str] | None = None) -> Plan[None]:
         """Writes only the keys that this request has changed, by the rule "saves merge". Raises
-        NoSession if another request has ended the session or its login: see `_write`.
+        NoSession if another request has ended the session or its login: see `_send_write`.
 
         mutated_keys  changed keys that are left out if another request has changed them too
         """
@@ -163,14 +166,14 @@ class Record:
         if mutated_keys:
             version = yield from self._write_unless_changed(new, mutated_keys, *idle, *meta_args)
         else:
-            version = yield from self._write("SET", *idle, *changes)
+            version = yield from self._send_write("SET", *idle, *changes)
         yield from self._record_write(self.token, self.user, new, version)
         if version != expected_version:
             yield from self._detect_renewal()
         if new.lifetime != old_lifetime:
             yield from self._fit_lifetime()
 
-    def _write(self, command: str, *args: Arg) -> Plan[Any]:
+    def _send_write(self, command: str, *args: Arg) -> Plan[Any]:
         """Sends a write, and upholds the rule "what has ended stays ended".
 
         Suppose that another request has logged out since this one read the session.
@@ -190,7 +193,7 @@ class Record:
 
     def _write_unless_changed(self, new: Snapshot, keys: Sequence[str], *args: Arg) -> Plan[Any]:
         """Writes the changes, but skips each of `keys` that another request has changed. Like
-        `_write`, it raises NoSession after a logout."""
+        `_send_write`, it raises NoSession after a logout."""
         version = self._version
         saved = self._saved.fields
         while True:
@@ -243,7 +246,7 @@ class Record:
     def _fit_lifetime(self) -> Plan[None]:
         # Without NOTOUCH, a check of the times would count as a new session's first read.
         read_times = functools.partial(self._read, "NODATA", "NOTOUCH")
-        return fit_lifetime(self.store, self._saved.lifetime, read_times, self._write)
+        return fit_lifetime(self.store, self._saved.lifetime, read_times, self._send_write)
 
     # Building the options of commands.
 

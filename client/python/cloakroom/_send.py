@@ -18,7 +18,11 @@ class FirstAttemptOnly(str):
 
 
 def may_have_run(error: Exception) -> bool:
-    """Whether a command that has failed with this error may still have taken effect."""
+    """Whether a command that has failed with this error may still have taken effect.
+
+    Only `_issue` asks, and a needless yes only puts a second id into the cookie. So every
+    NOREPLICAS counts, even one that refuses a write beforehand. No login or renewal gets PARTIAL.
+    """
     return isinstance(error, LOST) or str(error).startswith(("UNCERTAIN", "NOREPLICAS"))
 
 
@@ -34,7 +38,17 @@ def send(*command: Arg, resend: bool = True) -> Plan[Any]:
     """Sends a command, and returns its reply.
 
     If the connection fails or times out, the reply is lost. The command is then sent once more,
-    unless `resend` is False. A second loss raises the client's error.
+    unless `resend` is False. What the second attempt raises depends on its error:
+
+    - A second loss raises the client's error, so the outcome is unknown.
+    - An error that says nothing about the session, such as LOADING, raises the first loss.
+    - The errors of _errors.py, such as NoSession and Revoked, pass through, and `_issue` forgets
+      the unconfirmed id. The server confirms a repeated login or renewal while its new id is
+      valid. So either the first attempt has not run, or what it stored has been ended or replaced.
+
+    UNCERTAIN is not resent, although the packages that retry for 3 seconds do so. It usually means
+    that a primary has died, and one immediate attempt would not outlast the failover. The request
+    fails as after a second loss.
     """
     first_loss: Exception | None = None
     give_up_at: float | None = None

@@ -15,7 +15,9 @@ class State(enum.Enum):
     NEW = "new"  # The session is not stored yet.
     ANONYMOUS = "anonymous"
     LOGGED_IN = "logged_in"
-    SUPERSEDED = "superseded"  # Another request has renewed the token.
+    # Another request has renewed the token, which the server still accepts for a grace period.
+    # After that, or after a rotation without one, the token is *replaced*, and reads raise Replaced.
+    SUPERSEDED = "superseded"
     ENDED = "ended"  # The session has ended, and another save starts a new one.
     UNKNOWN = "unknown"  # The reply to a login or renewal was lost.
 

@@ -51,6 +51,9 @@ class Store:
     The server treats the use of a replaced token as *reuse*, a sign of theft. The options NOREUSE
     and FOLLOW avoid that where the store has a good reason to send such a token. With NOREUSE the
     command raises Replaced, and with FOLLOW it reaches the session under its newer token.
+
+    On SESSION.ROTATE, NOREUSE has a second effect. The server usually confirms a repeated rotation
+    to the same new token, but with NOREUSE it refuses that too. `rotate_once` relies on this.
     """
 
     namespace: str

@@ -1,7 +1,8 @@
 """Sessions for any framework: open one from the request's cookie, and commit it before the
 response. Logins are explicit calls.
 
-This is the public face of RequestSession, in _core.py. It adds the data and the cookie's lifetime.
+Like the packages for Django and Flask, this module is an adapter: it has the data and the cookie's
+lifetime, and leaves the session logic to RequestSession in _core.py. asgi/ builds on it.
 """
 
 import asyncio
@@ -211,7 +212,7 @@ class _Session(DeviceCalls):
         if keep_data and not self._core.refused_token:
             # If the session has ended meanwhile, there is no data to keep, so go on below.
             with contextlib.suppress(NoSession):
-                yield from self._write(self._core.log_out, "", self._private)
+                yield from self._write_core_session(self._core.log_out, "", self._private)
                 if self._user_in_stored_data:  # Reloading the data drops the user's key.
                     self._set_data(self._core.stored())
                 return
@@ -282,7 +283,7 @@ class _Session(DeviceCalls):
             yield from self._log_in(user, {})
             return True
         try:
-            yield from self._write(core.log_out, "", self._private)
+            yield from self._write_core_session(core.log_out, "", self._private)
         except NoSession:
             if core.socket_access and core.socket_access.is_out_of_reach:
                 raise
@@ -302,13 +303,13 @@ class _Session(DeviceCalls):
         extended = self._with_new_expiry(self._private)
         if core.token is None:
             if self.data or create:
-                yield from self._write(core.commit, "", extended)
+                yield from self._write_core_session(core.commit, "", extended)
         elif may_extend and self._is_cookie_due(extended):
             # Send the cookie again only after a write has confirmed that its id is current.
-            yield from self._write(core.commit, core.user, extended)
+            yield from self._write_core_session(core.commit, core.user, extended)
             self._extends_cookie = True
         elif core.has_changed(self._data_with(self._private)):
-            yield from self._write(core.commit, core.user, self._private)
+            yield from self._write_core_session(core.commit, core.user, self._private)
 
     def _is_cookie_due(self, extended: Data) -> bool:
         """Whether a hundredth of the cookie's lifetime has passed, and it can be sent again."""
@@ -327,8 +328,8 @@ class _Session(DeviceCalls):
         """Returns the data to store. The application's keys cannot replace private fields."""
         return {key: value for key, value in self.data.items() if key not in PRIVATE} | private
 
-    def _write(self, operation: Callable[[Data], Plan[None]], user: str,
-               private: Data) -> Plan[None]:
+    def _write_core_session(self, operation: Callable[[Data], Plan[None]], user: str,
+                            private: Data) -> Plan[None]:
         """Passes the data to an operation of the core. The core sees a login or logout if `user`
         is not the session's user."""
         data = self._data_with(private) | {_USER: user}
@@ -341,7 +342,7 @@ class _Session(DeviceCalls):
         """Saves the session under a new id. On failure, discards the changes so that they cannot be
         saved under the old id later."""
         try:
-            yield from self._write(operation, user, self._with_new_expiry(private))
+            yield from self._write_core_session(operation, user, self._with_new_expiry(private))
         except BaseException:
             self._set_data(self._core.stored())
             raise

@@ -115,7 +115,7 @@ class Session(AsyncSession, dict[str, Any]):
             if core.can_send_cookie:
                 yield from self._renew(has_grace=False)
             else:
-                yield from self._write(core.commit, core.user, self._private)
+                yield from self._write_core_session(core.commit, core.user, self._private)
         except NoSession:
             yield from core.log_out()  # A logout works even if the session has a newer id.
             self._drop()

@@ -116,7 +116,9 @@ def _save(layer: Any, session: SessionStore, request: Any, response: Any) -> Any
         return _django_process_response(layer, request, response)
     except Exception as error:
         is_interrupted = isinstance(error, SessionInterrupted)
-        if is_interrupted and session._core.state is LOGGED_IN:
+        # The state is what this request knew before the save: a refused write does not change it.
+        save_was_refused = is_interrupted and session._core.state is LOGGED_IN
+        if save_was_refused:
             # Another request has logged out, so Django responds with 400 and sets no cookie. This
             # request may have renewed its key before, as Django does after a change of SECRET_KEY.
             # That key must not overwrite the cookie of a newer login.

@@ -1,4 +1,11 @@
-"""The object behind `request.session`. `auth.login` reaches `_login`, and the middleware `save`."""
+"""The object behind `request.session`. Django's middleware ends a request with `save`.
+
+A visitor's `auth.login` replaces the session key twice, and either reply can be lost:
+
+1. Django calls `cycle_key`, which renews the session while it is still anonymous. If another user
+   was logged in, it calls `flush` instead.
+2. Django puts the user into the data and sends its signal. That reaches `_login`, which logs in.
+"""
 
 import contextlib
 import copy
@@ -195,7 +202,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         if self._deleted and self._deleted == self._session_key:
             raise UpdateError
         try:
-            self._write(functools.partial(self._core.commit, force=True))
+            self._write_django_session(functools.partial(self._core.commit, force=True))
         except NoSession as error:
             # Another request has logged out meanwhile, and nothing was stored. As with its own
             # engines, Django's middleware raises SessionInterrupted, which becomes status 400.
@@ -251,7 +258,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     def _replace_key(self, operation: Callable[[Data], Plan[None]]) -> None:
         try:
-            self._write(operation, revert=True)
+            self._write_django_session(operation, revert=True)
         except NoSession as error:
             raise SessionInterrupted(_ENDED) from error
         self.modified = True
@@ -270,7 +277,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def increment(self, key: str, by: int = 1) -> int:
         """Atomically adds to an integer on the server, so that no concurrent increment is lost."""
         try:
-            self._write(self._core.commit)
+            self._write_django_session(self._core.commit)
             value = self._client._run(self._core.increment(key, by))
             self[key] = value
         except NoSession as error:
@@ -348,19 +355,25 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         if not user:
             return
         if user == core.user:
-            self._write(core.log_in_keeping_token, revert=True)
+            self._write_django_session(core.log_in_keeping_token, revert=True)
         else:
-            self._write(functools.partial(core.login, user), revert=True)
+            self._write_django_session(functools.partial(core.login, user), revert=True)
 
     def _undo_login(self) -> None:
-        """In Django, a request that ends with a server error logs nobody in."""
+        """In Django, a request that ends with a server error logs nobody in.
+
+        A login whose reply was lost is not undone, and leaves `_data_after_undo` unset. By the rule
+        "a lost reply logs nobody out", the error page sets a cookie with both keys. If the server
+        has stored the login, the browser is then logged in.
+        """
         data = self._data_after_undo
         if data is not None:
             self._client._run(self._core.undo_login(keep=data or None))
             self._session_key = self._core.token
             self._session_cache = _native(data)
 
-    def _write(self, operation: Callable[[Data], Plan[None]], *, revert: bool = False) -> None:
+    def _write_django_session(self, operation: Callable[[Data], Plan[None]], *,
+                              revert: bool = False) -> None:
         """Runs a write. A refused login discards the unsaved changes. With `revert`, any failure
         does, so that they are not stored under the old session key."""
         core = self._opened()

@@ -179,7 +179,8 @@ class CloakroomInterface(SessionInterface):
 
     def _save(self, app: Flask, session: CloakroomSession) -> None:
         core = session._core
-        # After a lost reply, the request has failed, and does not know which id to save under.
+        # Flask saves even after an unhandled error, unlike Django and the ASGI middleware. After a
+        # lost reply, that save could repeat the failed login, or go to an id that is gone.
         has_failed = core.state is UNKNOWN or PENDING in session._request.environ
         try:
             if session._is_worth_storing() and not has_failed:

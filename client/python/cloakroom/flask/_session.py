@@ -145,9 +145,9 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def _commit(self, *, force: bool = False,
                 is_unassigned: Callable[[str], bool] | None = None) -> None:
-        self._write(lambda data: self._core.commit(data, force=force, is_unassigned=is_unassigned),
-                    new_cookie=self._core.names_new_user(self),
-                    revert_on=(SessionLimit, Blocked, Revoked, CookieNotSendable))
+        commit = functools.partial(self._core.commit, force=force, is_unassigned=is_unassigned)
+        self._write_flask_session(commit, new_cookie=self._core.names_new_user(self),
+                                  revert_on=(SessionLimit, Blocked, Revoked, CookieNotSendable))
 
     def _login(self) -> None:
         """Saves a login. Replaces the id even if the option `user` finds no user."""
@@ -161,7 +161,7 @@ class CloakroomSession(Devices, SecureCookieSession):
             self.renew()
 
     def _replace_id(self, operation: Callable[[Data], Plan[None]]) -> None:
-        self._write(operation, new_cookie=True, revert_on=(Exception,))
+        self._write_flask_session(operation, new_cookie=True, revert_on=(Exception,))
 
     def _end(self) -> None:
         self._client._run(self._core.log_out())
@@ -171,7 +171,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         """Saves a logout by Flask-Login, which has removed its keys and leaves the others."""
         try:
             if not self._core.store.user_of(self):
-                self._write(self._core.log_out)
+                self._write_flask_session(self._core.log_out)
             if self._core.token:
                 self._commit()
         except NoSession:
@@ -191,8 +191,9 @@ class CloakroomSession(Devices, SecureCookieSession):
                 data.pop(flag, None)
         return self._remember_me.storable(data) if self._remember_me else data
 
-    def _write(self, operation: Callable[[Data], Plan[None]], *, new_cookie: bool = False,
-               revert_on: tuple[type[Exception], ...] = ()) -> None:
+    def _write_flask_session(self, operation: Callable[[Data], Plan[None]], *,
+                             new_cookie: bool = False,
+                             revert_on: tuple[type[Exception], ...] = ()) -> None:
         """Runs a write, and discards the unsaved changes on any error in `revert_on`. Flask saves
         even after an error, which would store data meant for a new session id under the old id."""
         core = self._opened()
