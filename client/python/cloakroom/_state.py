@@ -16,7 +16,7 @@ class State(enum.Enum):
     ANONYMOUS = "anonymous"
     LOGGED_IN = "logged_in"
     # Another request has renewed the token, which the server still accepts for a grace period.
-    # After that, or after a rotation without one, the token is *replaced*, and reads raise Replaced.
+    # After that, or if there is none, the token is *replaced*, and reads raise Replaced.
     SUPERSEDED = "superseded"
     ENDED = "ended"  # The session has ended, and another save starts a new one.
     UNKNOWN = "unknown"  # The reply to a login or renewal was lost.
