@@ -71,7 +71,7 @@ func (r *retryState) recordFailure(failure failureKind) {
 	r.mayHaveRun = true
 	if r.command == "SESSION.ROTATE" {
 		// The server may have replaced the id before its reply was lost. It accepts the same
-		// rotation again and applies it only once, but with NOREUSE it would refuse the old id.
+		// rotation again and applies it only once, but only without noReuse.
 		// See the rule "a lost reply logs nobody out".
 		r.omit("NOREUSE")
 	}
@@ -118,7 +118,13 @@ var (
 		"LOADING ", "TRYAGAIN ", "CLUSTERDOWN ", "MASTERDOWN ", "READONLY ", "STALE ", "BUSY ",
 		"MOVED ", "ASK ", "NOREPLICAS Not enough good replicas", "ERR max number of clients",
 	}
-	// uncertainReplies begin the errors of a server that does not know the outcome itself.
+	// uncertainReplies begin the errors of a server that does not know the outcome itself. They
+	// count as a lost reply on purpose: a failover usually ends within retryPeriod, and the next
+	// attempt then gets a definite answer. A package that resends only once, as Python's does,
+	// reports them instead.
+	//
+	// Any other NOREPLICAS than the one above is in neither list. The primary has applied that
+	// write, but its replicas have not confirmed it. The caller gets the error, which is no refusal.
 	uncertainReplies = []string{"UNCERTAIN", "PARTIAL"}
 )
 

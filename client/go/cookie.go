@@ -92,7 +92,10 @@ func (s *Session) addHeaders(w http.ResponseWriter) {
 }
 
 // newCookieValue returns the ids that the client must keep. After a lost reply, these are the
-// unconfirmed id and the previous one. [Session.load] tries both.
+// unconfirmed id and the previous one. [Session.load] tries both, and takes the first that opens a
+// session. Other packages may write them in the other order, which client/FORMAT.md allows: after a
+// rotation, only one is valid. Both are if the login has begun a new session, and with the
+// unconfirmed id first, that login wins.
 func (s *Session) newCookieValue() string {
 	switch {
 	case s.unconfirmedID == "":

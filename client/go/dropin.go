@@ -101,7 +101,11 @@ func (d *DropIn[K]) Load(ctx context.Context, id string) (Fields, error) {
 }
 
 // Save stores the fields that differ from those that the request has loaded, and lets the session
-// end after ttl. It drops a save that would undo a logout, and returns no error for that.
+// end after ttl.
+//
+// It drops two kinds of save, and returns nil for both: one that would undo a logout, and a login
+// whose user was logged out everywhere after the request began. The second is logged as a warning.
+//
 // If ctx is not from Begin, it replaces the session as a Redis store does.
 func (d *DropIn[K]) Save(ctx context.Context, id string, fields Fields, ttl time.Duration) error {
 	if ttl <= 0 {

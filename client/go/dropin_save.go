@@ -190,9 +190,19 @@ func (r *dropInRequest[K]) userOption(user string) []any {
 
 // sendSave sends SESSION.SAVE with the changes, and remembers the result for the next save.
 //
-// If the reply is lost, [Store.call] repeats the command for 3 seconds, which is safe. If no reply
-// ever comes, the library gets the error and sets no cookie. A login may then be stored under an id
-// that the browser never learns, while its old id has been destroyed: the user must log in again.
+// If the reply is lost, [Store.call] repeats the command for 3 seconds. The server makes that safe:
+//
+//   - A merge or a login sets the same fields and the same user again.
+//   - A creation needs no NX. Its repetition finds the session, merges the same fields into it, and
+//     gets the same handle. No browser has the id yet, so no other request has written there.
+//   - REPLACE with another user or none, and RESTART, change the handle that IFHANDLE checks. The
+//     server derives the new handle from the old one, so it recognizes the repetition, and answers
+//     as before. If the fields have changed since, it answers nil, and the first attempt stands.
+//
+// If no reply ever comes, the library gets the error and sets no cookie. A login may be stored all
+// the same. If the application has renewed the id, the old one is destroyed and the browser never
+// learns the new one, so the user must log in again. If it has kept the id, the browser's cookie
+// opens that login, and the user is logged in despite the error.
 func (r *dropInRequest[K]) sendSave(ctx context.Context, save *pendingSave, options ...any) error {
 	d := r.store
 	var condition []any

@@ -11,6 +11,16 @@ import (
 // to reach the browser.
 const gracePeriod = 10 * time.Second
 
+// noReuse is the option that makes the server answer REPLACED to an id that has been replaced and
+// has no grace period left. That has two effects:
+//
+//   - The id does not count as stolen. Without the option, the server applies the policy on-reuse,
+//     which can end the session.
+//   - SESSION.ROTATE refuses to repeat a rotation. Without the option, the same old and new id
+//     succeed again, and store nothing. A duplicate login needs the refusal to learn that it is the
+//     second. A command that is resent after a lost reply needs the success, and so omits the option.
+var noReuse any = optional{"NOREUSE"}
+
 // idStatus tells what the server knows about an id.
 type idStatus int
 
@@ -69,7 +79,7 @@ func (s *Session) load(ctx context.Context) error {
 // readOrMigrate reads one of the cookie's ids. An unknown one may still have a plain key.
 func (s *Session) readOrMigrate(ctx context.Context, id string) (lookup, error) {
 	m := s.manager
-	found, err := m.read(ctx, id, optional{"NOREUSE"})
+	found, err := m.read(ctx, id, noReuse)
 	if err != nil {
 		return lookup{}, err
 	}
@@ -79,7 +89,7 @@ func (s *Session) readOrMigrate(ctx context.Context, id string) (lookup, error) 
 	if err := m.migrate(ctx, id, s.migrationCommand); err != nil {
 		return lookup{}, err
 	}
-	return m.read(ctx, id, optional{"NOREUSE"})
+	return m.read(ctx, id, noReuse)
 }
 
 // read looks an id up. With NOGRACE, a superseded id opens no session: see the rule "a renewal
@@ -126,7 +136,7 @@ func replacedAgo(err error) time.Duration {
 
 // peek looks an id up without extending its session, and without counting an old id as reuse.
 func (m *Manager) peek(ctx context.Context, id string) (lookup, error) {
-	return m.read(ctx, id, "NOTOUCH", optional{"NOREUSE"})
+	return m.read(ctx, id, "NOTOUCH", noReuse)
 }
 
 // hasCurrentID asks the server whether the session still has this request's id and user.
@@ -140,8 +150,9 @@ func (s *Session) hasCurrentID(ctx context.Context) bool {
 }
 
 // cookieWasReplaced asks the server whether the request is late: another request has replaced its
-// cookie id, a moment before it arrived or since then. The cookie of a session that is bound to a
-// device counts too, because it must not be overwritten either.
+// cookie id, at most gracePeriod before it arrived or since then. An id that was replaced earlier
+// does not count. The cookie of a session that is bound to a device does, because it must not be
+// overwritten either.
 func (s *Session) cookieWasReplaced(ctx context.Context) (bool, error) {
 	if s.cookieID == "" {
 		return false, nil

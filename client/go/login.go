@@ -13,6 +13,10 @@ import (
 // Login logs a user in under a new id, and ends all earlier ids. It keeps the values, unless they
 // are another user's, whose login it ends. A refusal is [ErrSessionLimit], [ErrBlocked] or
 // [ErrRevoked], and changes nothing.
+//
+// After any other error, the user may be logged in all the same: the server's reply was lost, or a
+// step after the login has failed, such as setting its lifetime. The response then still carries
+// the new id, even if it is an error page.
 func (s *Session) Login(ctx context.Context, user string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,6 +79,7 @@ func (s *Session) logIn(ctx context.Context, l *login) error {
 	}
 	invariant(s.id != "" && s.mustSendCookie, "a login has an id that the response will send")
 	s.user = l.user
+	// The user is logged in from here on, and an error does not undo that.
 	return s.fitLifetime(ctx, l.lifetime)
 }
 
@@ -117,10 +122,10 @@ func (s *Session) chooseLoginID(l *login) (id string, isDerived bool) {
 }
 
 // rotateSession logs the request's own session in under newID. The old id gets no grace period: see
-// the rule "a login ends all earlier ids". With NOREUSE, the second of two duplicate logins gets
-// ErrNoSession, and its old id does not count as stolen.
+// the rule "a login ends all earlier ids". The second of two duplicate logins gets ErrNoSession:
+// see noReuse.
 func (s *Session) rotateSession(ctx context.Context, l *login, newID string) error {
-	options := []any{"USER", l.user, l.options, optional{"NOREUSE"}}
+	options := []any{"USER", l.user, l.options, noReuse}
 	// A password change ends the user's other devices, and then logs in again. If that form is sent
 	// twice, the duplicate's revocation may follow this request's, and AUTHAGE would refuse this
 	// login. It is not needed then: a revocation from elsewhere would end the session itself.
@@ -148,13 +153,13 @@ func (s *Session) joinDuplicate(ctx context.Context, user, derivedID string) err
 	if duplicate.user != user {
 		return ErrNoSession
 	}
-	// Only a late request is a duplicate. A login that brings a copy of the old cookie long
-	// afterwards computes the same id, but must get a session of its own.
-	isLate, err := s.cookieWasReplaced(ctx)
+	// A duplicate follows the first login within seconds. A login that brings a copy of the old
+	// cookie long afterwards computes the same id, but must get a session of its own.
+	wasJustReplaced, err := s.cookieWasReplaced(ctx)
 	if err != nil {
 		return err
 	}
-	if !isLate {
+	if !wasJustReplaced {
 		return ErrNoSession
 	}
 

@@ -3,6 +3,9 @@
 // Concurrent requests keep each other's changes, a logout is final, and a user's devices can be
 // listed and ended. Wrap the application in [Manager.Handler], and get a request's [Session] with
 // [From]. Warnings go to log/slog.
+//
+// Comments quote rules by name, such as "saves merge". The repository's docs/store-rules.md states
+// them, and its CONTRIBUTING.md defines terms such as "late request" and "derived id".
 package cloakroom
 
 import (

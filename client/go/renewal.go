@@ -37,7 +37,7 @@ func (s *Session) Renew(ctx context.Context) error {
 }
 
 // replaceID moves the session to newID. The same SESSION.ROTATE stores the unsaved changes and the
-// given changes to private fields, so the old id never sees them.
+// given changes to private fields, so if it succeeds, the old id never sees them.
 func (s *Session) replaceID(ctx context.Context, newID string, private Fields, options ...any) error {
 	invariant(!s.headersSent, "a new id needs a cookie")
 	if err := s.manager.deleteOldKey(ctx, s.id); err != nil {
@@ -68,6 +68,10 @@ func (s *Session) adoptID(id string) {
 // old id has then ended, and a browser that has no other would be logged out. So the request goes on
 // under the old id, but its response sets a cookie with both. The next request finds out which one
 // is valid, in [Session.load]. See the rule "a lost reply logs nobody out".
+//
+// A refusal may also answer a repetition, after the first attempt has stored the id. It is safe to
+// forget the id then too. The server accepts a repetition for as long as the id opens its session,
+// so a refusal shows that a logout, a revocation, a block or a newer id has made it useless.
 func (s *Session) keepUnconfirmedID(id string, err error) {
 	if isRefusal(err) {
 		return

@@ -35,11 +35,11 @@ func (s *Session) createAnonymous(ctx context.Context) error {
 	if s.headersSent {
 		return ErrNoCookie
 	}
-	isLate, err := s.cookieWasReplaced(ctx)
+	wasJustReplaced, err := s.cookieWasReplaced(ctx)
 	if err != nil {
 		return err
 	}
-	if isLate {
+	if wasJustReplaced {
 		// The browser sent this request with its old id, just before the response to a login gave
 		// it a new one. The cookie of an anonymous session would overwrite that, and log the user
 		// out. See the rule "a replaced id starts no session".

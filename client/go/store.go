@@ -50,6 +50,14 @@ func (s *Store) metaOption(r *http.Request) []any {
 }
 
 // storedSession is a session as a request has last read or written it.
+//
+// A session has two names. Its id is the secret in the cookie. A login or renewal replaces the id.
+// After a user's renewal, the replaced id is also called superseded: running requests can still save
+// under it for gracePeriod. Any other replaced id ends at once.
+//
+// Its handle is the public name in the list of devices, and opens nothing. It stays when the server
+// replaces the id. It changes when a login ends but the id stays, as when the user is removed or
+// another takes her place. So the same id with another handle means that the login has ended.
 type storedSession struct {
 	id      string // "" if there is no session
 	user    string // "" if the session is anonymous

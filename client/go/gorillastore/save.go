@@ -40,7 +40,10 @@ func (s *Store) Save(r *http.Request, w http.ResponseWriter, session *sessions.S
 }
 
 // write stores the session, and sets its cookie. The core drops a save that would undo another
-// request's logout, and returns no error. The cookie is then still set, with an id that opens nothing.
+// request's logout, and returns no error. The cookie is then still set. Its id opens nothing if the
+// session has ended, or else what the logout or a later login has left under that id. It overwrites
+// the cookie of a login under a newer id: see the permitted difference "a late response can replace
+// the cookie".
 func (s *Store) write(state *sessionState, w http.ResponseWriter, session *sessions.Session, ttl time.Duration) error {
 	if session.ID == "" {
 		session.ID = rand.Text() + rand.Text()

@@ -32,8 +32,10 @@ func (a adapter) FindCtx(ctx context.Context, token string) ([]byte, bool, error
 }
 
 // CommitCtx saves a session, even if the client has gone. The core drops a save that would undo
-// another request's logout, and returns no error. scs then still sets its cookie, with an id that
-// opens nothing.
+// another request's logout, and returns no error. scs then still sets its cookie with this token.
+// If the logout has destroyed the session, the token opens nothing. If it has only removed the user,
+// the token opens the anonymous session that is left. Either way, the cookie overwrites that of a
+// newer login: see the permitted difference "a late response can replace the cookie".
 func (a adapter) CommitCtx(ctx context.Context, token string, b []byte, expiry time.Time) error {
 	fields := unpack(b)
 	if fields[deadlineKey] == "" { // The bytes do not come from Encode.
