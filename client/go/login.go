@@ -12,11 +12,14 @@ import (
 
 // Login logs a user in under a new id, and ends all earlier ids. It keeps the values, unless they
 // are another user's, whose login it ends. A refusal is [ErrSessionLimit], [ErrBlocked] or
-// [ErrRevoked], and changes nothing.
+// [ErrRevoked], and leaves the stored session as it is.
 //
 // After any other error, the user may be logged in all the same: the server's reply was lost, or a
 // step after the login has failed, such as setting its lifetime. The response then still carries
 // the new id, even if it is an error page.
+//
+// A login that is refused or fails discards the unsaved changes, so that the old id never gains
+// them. Call [Session.Save] first for those that must stay, such as a count of attempts.
 func (s *Session) Login(ctx context.Context, user string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,6 +78,7 @@ func (s *Session) logIn(ctx context.Context, l *login) error {
 	}
 
 	if err := s.storeLogin(ctx, l); err != nil {
+		s.discardChanges()
 		return err
 	}
 	invariant(s.id != "" && s.mustSendCookie, "a login has an id that the response will send")

@@ -9,6 +9,7 @@ import (
 
 // Renew replaces the id, unless another request just has. Running requests can still save under a
 // user's old id for 10 seconds, but new ones get no session. Grant a privilege with Reauth instead.
+// Like [Session.Login], a renewal that fails discards the unsaved changes.
 func (s *Session) Renew(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -18,6 +19,14 @@ func (s *Session) Renew(ctx context.Context) error {
 	if s.headersSent {
 		return ErrNoCookie
 	}
+	err := s.renew(ctx)
+	if err != nil {
+		s.discardChanges()
+	}
+	return err
+}
+
+func (s *Session) renew(ctx context.Context) error {
 	private := s.manager.lifetimeChanges(s.lifetime())
 	if s.user == "" {
 		// An anonymous session stays in its slot, and its old id ends at once.
@@ -37,7 +46,8 @@ func (s *Session) Renew(ctx context.Context) error {
 }
 
 // replaceID moves the session to newID. The same SESSION.ROTATE stores the unsaved changes and the
-// given changes to private fields, so if it succeeds, the old id never sees them.
+// given changes to private fields, so the old id never sees them. If the login or renewal fails in
+// the end, discardChanges sees to that.
 func (s *Session) replaceID(ctx context.Context, newID string, private Fields, options ...any) error {
 	invariant(!s.headersSent, "a new id needs a cookie")
 	if err := s.manager.deleteOldKey(ctx, s.id); err != nil {
@@ -52,6 +62,16 @@ func (s *Session) replaceID(ctx context.Context, newID string, private Fields, o
 	}
 	s.adoptID(newID)
 	return nil
+}
+
+// discardChanges drops the unsaved changes after a login or renewal has failed.
+//
+// A handler sets a role and then logs in, and the login is refused or its reply is lost. The request
+// goes on under the old id, where the automatic save would store the role. Whoever has a copy of the
+// old cookie would gain it. See the rules "a login ends all earlier ids" and "a renewal hides new
+// data".
+func (s *Session) discardChanges() {
+	clear(s.changes)
 }
 
 // adoptID continues the request under a new id that the server has confirmed.
