@@ -1,5 +1,5 @@
 'use strict';
-const { Sessions } = require('./lib/explicit/sessions');
+const { PublicSessions: Sessions } = require('./lib/explicit/sessions');
 const { CloakroomError } = require('./lib/link');
 
 module.exports = { CloakroomError, Sessions };

@@ -75,7 +75,7 @@ async function joinDuplicate(session, user, id) {
 async function findDuplicate(session, user, id) {
   const { device, sessions } = session;
   const check = device ? ['DEVICE', device.cookie ?? ''] : [];
-  const found = await sessions.read(id, 'socket', check).catch(unless('REPLACED', 'WRONGDEVICE'));
+  const found = await sessions.read(id, 'noTouch', check).catch(unless('REPLACED', 'WRONGDEVICE'));
   if (found?.user !== user || found.state !== State.LOGGED_IN) return undefined;
   const isInTime = await wasJustStored(session, id);
   return isInTime ? found : undefined;

@@ -197,7 +197,7 @@ class Session {
    */
   async fetchConcurrentChanges() {
     if (!this.user) return undefined;
-    const purpose = this.hasSocketAccess ? this.socketPurpose : 'socket';
+    const purpose = this.hasSocketAccess ? this.socketPurpose : 'noTouch';
     const found = await this.sessions.readUpdates(this.id, purpose, this.stored.seen);
     this.concurrent.record(this.stored, found);
     return found?.user === this.user ? found : undefined;

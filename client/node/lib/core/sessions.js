@@ -28,9 +28,10 @@ const { idleOption } = require('./timeouts');
  */
 
 /**
- * @typedef {'page' | 'unknown' | 'socket' | 'reload' | 'outdated'} Purpose Why a session is read.
- *   An `unknown` request may be a page or a socket. A socket rereads its session with `reload`, or
- *   with `outdated` if it opened with a superseded id.
+ * @typedef {'page' | 'unknown' | 'socket' | 'reload' | 'outdated' | 'noTouch'} Purpose Why a
+ *   session is read. An `unknown` request may be a page or a socket. A socket rereads its session
+ *   with `reload`, or with `outdated` if it opened with a superseded id. `noTouch` is for the
+ *   store's own checks, which neither extend the session nor count as token reuse.
  */
 
 // The SESSION.GET options for each kind of read.
@@ -40,6 +41,7 @@ const READ_OPTIONS = {
   socket: ['NOTOUCH', 'NOREUSE'],
   reload: ['NOTOUCH', 'FOLLOW'],
   outdated: ['NOTOUCH', 'NOREUSE'],
+  noTouch: ['NOTOUCH', 'NOREUSE'],
 };
 
 /** @param {string} id @param {unknown} error rethrown unless it is REPLACED */

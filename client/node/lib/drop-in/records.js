@@ -84,7 +84,7 @@ function changesTo({ handle, fields: old }, fields) {
  * Builds the options that replace all data of a snapshot's session, unless it has ended.
  * @param {Read} read @param {Fields} fields @returns {Arg[]}
  */
-const replacementOf = ({ handle }, fields) => (
+const overwriteWith = ({ handle }, fields) => (
   [...option('IFHANDLE', handle), 'REPLACE', ...changeOptions([...fields])]);
 
 /** @param {string} user */
@@ -271,5 +271,5 @@ class Records {
 }
 
 module.exports = {
-  METADATA, Records, changesTo, emptyRead, generationOf, keyOf, replacementOf, userOption,
+  METADATA, Records, changesTo, emptyRead, generationOf, keyOf, overwriteWith, userOption,
 };

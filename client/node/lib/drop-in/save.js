@@ -13,7 +13,7 @@
 const { droppedLogin } = require('../core/auth-age');
 const { invariant } = require('../invariant');
 const { hasCode } = require('../link');
-const { changesTo, emptyRead, replacementOf, userOption } = require('./records');
+const { changesTo, emptyRead, overwriteWith, userOption } = require('./records');
 
 /** @import { Fields } from '../core/fields' */
 /** @import { Arg } from '../link' */
@@ -144,7 +144,7 @@ function send(kind, save) {
 /** @param {Save} save */
 async function create(save) {
   const { request, id, base, write } = save;
-  const options = [...loginOptions(save), ...replacementOf(base, fieldsOfLogin(save))];
+  const options = [...loginOptions(save), ...overwriteWith(base, fieldsOfLogin(save))];
   // The application has chosen this id, so it may still have a connect-redis key.
   if (!write.isOwn) await request.records.oldKeys?.delete(id);
   return sendLogin(save, options);
@@ -157,7 +157,7 @@ function merge(save) {
 
 /** @param {Save} save */
 function replace(save) {
-  return sendData(save, replacementOf(save.base, fieldsOfSameLogin(save)));
+  return sendData(save, overwriteWith(save.base, fieldsOfSameLogin(save)));
 }
 
 /** @param {Save} save */
@@ -172,7 +172,7 @@ async function logIn(save) {
     // Another request may have logged another user in to this session. The server refuses to merge
     // two users' data, but lets this login replace them.
   }
-  return sendLogin(save, [...options, ...replacementOf(base, fields)]);
+  return sendLogin(save, [...options, ...overwriteWith(base, fields)]);
 }
 
 /** @param {Save} save */
@@ -181,7 +181,7 @@ async function endLogin(save) {
   invariant(base.user, 'only a logged-in session has a login to end');
   // The request may log the same user in, now or later, with data that it has copied.
   await request.fetchConcurrentChanges(base);
-  const options = [...loginOptions(save), ...replacementOf(base, fieldsOfLogin(save))];
+  const options = [...loginOptions(save), ...overwriteWith(base, fieldsOfLogin(save))];
   // An old worker must not find the ended login under its connect-redis key.
   if (request.records.hasUser) await request.records.oldKeys?.delete(id);
   return sendLogin(save, options);
@@ -191,7 +191,7 @@ async function endLogin(save) {
 function restart(save) {
   const { base } = save;
   if (base.user) return endLogin(save);
-  return sendLogin(save, [...loginOptions(save), ...replacementOf(base, fieldsOfLogin(save))]);
+  return sendLogin(save, [...loginOptions(save), ...overwriteWith(base, fieldsOfLogin(save))]);
 }
 
 /** The fields for a new login, which copies all of them. @param {Save} save */

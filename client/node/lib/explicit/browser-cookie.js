@@ -30,7 +30,7 @@ class BrowserCookie {
    * Whether the browser needs a new cookie. False if another request has replaced the session id,
    * so that its newer cookie is not overwritten.
    */
-  get isOutdated() {
+  get needsIssuing() {
     const { cookie, id, isStale, refusedId } = this.#core;
     if (refusedId !== this.#refusedId) return true;
     return cookie !== this.#value && !(isStale && idsOf(this.#value).includes(id));
@@ -39,7 +39,7 @@ class BrowserCookie {
   /** Whether the new cookie would only drop the invalid one of two ids, after a lost reply. */
   get isSettling() {
     const { cookie, id } = this.#core;
-    return this.isOutdated && id !== '' && idsOf(this.#value).includes(cookie);
+    return this.needsIssuing && id !== '' && idsOf(this.#value).includes(cookie);
   }
 
   /** Does not delete the cookie of a session that is gone. The browser may have a newer one. */

@@ -7,7 +7,7 @@ const { Binding, guestNameOf } = require('../device');
 const { addAtWriteHead, isEventStream, isShared, isStreamed } = require('../headers');
 const { unless } = require('../link');
 const { onClose } = require('../listeners');
-const { Sessions } = require('./sessions');
+const { PublicSessions } = require('./sessions');
 
 /** @import * as api from '../../core' */
 /** @import { Scope } from '../core/scope' */
@@ -134,7 +134,7 @@ class Exchange {
 
 /** @template Request @param {api.AdapterOptions<Request>} options */
 function exchangesFor(options) {
-  const sessions = new Sessions(options, { hasAdapter: true });
+  const sessions = new PublicSessions(options, { hasAdapter: true });
   const { warn = console.warn } = options;
   const format = new CookieFormat(options.cookie);
   const guestFormat = new CookieFormat({ ...options.cookie, name: guestNameOf(format.name) });
@@ -191,7 +191,7 @@ function exchangesFor(options) {
     return exchange;
   }
 
-  return { sessions: /** @type {Sessions & api.Sessions} */ (sessions), binding, open, warn };
+  return { sessions: /** @type {PublicSessions & api.Sessions} */ (sessions), binding, open, warn };
 }
 
 module.exports = { Exchange, exchangesFor };

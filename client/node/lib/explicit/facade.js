@@ -2,22 +2,23 @@
 // also accept callbacks. Assignments that cannot be stored throw, even outside of strict mode.
 'use strict';
 const { answer } = require('../answer');
-const { Session } = require('./session');
+const { PublicSession } = require('./session');
 
 /** @import { Callback } from '../answer' */
 
 const SESSION = Symbol('session');
 
-/** @param {(session: Session, ...args: any[]) => Promise<unknown>} call */
-const withCallback = (call) => (/** @type {Session} */ session, /** @type {any[]} */ ...args) => {
+/** @param {(session: PublicSession, ...args: any[]) => Promise<unknown>} call */
+const withCallback = (call) => (
+  /** @type {PublicSession} */ session, /** @type {any[]} */ ...args) => {
   let callback;
   if (typeof args.at(-1) === 'function') callback = args.pop();
   return answer(call(session, ...args), callback);
 };
 
-/** @type {Record<string | symbol, (session: Session, ...args: any[]) => unknown>} */
+/** @type {Record<string | symbol, (session: PublicSession, ...args: any[]) => unknown>} */
 const CALLS = Object.assign(Object.create(null), {
-  get: (/** @type {Session} */ session, /** @type {string} */ key) => (
+  get: (/** @type {PublicSession} */ session, /** @type {string} */ key) => (
     key === 'user' ? session.user ?? undefined : session.data[key]),
   destroy: withCallback((session) => session.logout()),
   regenerate: withCallback((session, keys) => session.regenerate(keys)),
@@ -25,14 +26,14 @@ const CALLS = Object.assign(Object.create(null), {
   save: withCallback((session) => session.save()),
 });
 
-/** @param {Session} session @param {string | symbol} key */
+/** @param {PublicSession} session @param {string | symbol} key */
 const isDataKey = (session, key) => typeof key === 'string' && !(key in session || key in CALLS);
 
-/** @param {Session} session @param {string | symbol} key */
+/** @param {PublicSession} session @param {string | symbol} key */
 const has = (session, key) => (key === 'user' ? session.user !== null
   : isDataKey(session, key) && Object.hasOwn(session.data, key));
 
-/** @param {Session} session @param {string | symbol} key @param {any} [value] */
+/** @param {PublicSession} session @param {string | symbol} key @param {any} [value] */
 function assign(session, key, value) {
   if (key === 'data' && value) {
     session.data = value;
@@ -67,14 +68,14 @@ const HANDLER = {
     : undefined),
 };
 
-/** @param {Session} session @returns {import('../../core').Session} */
+/** @param {PublicSession} session @returns {import('../../core').Session} */
 const facadeOf = (session) => new Proxy(session, HANDLER);
 
 /** @param {any} facade */
 function sessionOf(facade) {
   const session = facade?.[SESSION];
-  if (!(session instanceof Session)) throw new TypeError('expected a session from Sessions.open');
-  return session;
+  if (session instanceof PublicSession) return session;
+  throw new TypeError('expected a session from Sessions.open');
 }
 
 module.exports = { facadeOf, sessionOf };

@@ -6,7 +6,7 @@ const { isPageHeader } = require('../headers');
 const { warnIfOld } = require('../versions');
 const { exchangesFor } = require('./exchange');
 const { sessionOf } = require('./facade');
-const { Session } = require('./session');
+const { PublicSession } = require('./session');
 
 /** @import { FastifyInstance, FastifyReply } from 'fastify' */
 /** @import { Options } from '../../fastify' */
@@ -49,7 +49,7 @@ function discard(reply, payload) {
 function announceLogins(request) {
   const { logIn } = request;
   request.logIn = (/** @type {unknown[]} */ ...args) => (
-    Session.runPassportLogin(sessionOf(request.session), () => logIn.apply(request, args)));
+    PublicSession.runPassportLogin(sessionOf(request.session), () => logIn.apply(request, args)));
   request.login = request.logIn;
 }
 

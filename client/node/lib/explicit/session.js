@@ -1,5 +1,5 @@
 // The session object that applications use, documented in core.d.ts. It runs their calls one at a
-// time, and issues the cookie after each.
+// time on the internal `Session` of ../core, and issues the cookie after each.
 'use strict';
 const { tokenHeaders } = require('../bearer');
 const { addOlderNames } = require('../compat/older-names');
@@ -29,7 +29,7 @@ const { Draft } = require('./draft');
  */
 const formatOf = (userOf) => ({ userOf, reserved: ['user'] });
 
-class Session {
+class PublicSession {
   #core;
   #draft;
   #settings;
@@ -49,14 +49,14 @@ class Session {
     this.#draft = new Draft(stored, this, settings);
   }
 
-  /** @param {Session} session */
+  /** @param {PublicSession} session */
   static coreOf(session) {
     return session.#core;
   }
 
   /**
    * Runs Passport's login, whose `regenerate` then leaves it to the login to replace the id.
-   * @param {Session} session @param {() => Promise<unknown>} logIn
+   * @param {PublicSession} session @param {() => Promise<unknown>} logIn
    */
   static async runPassportLogin(session, logIn) {
     const draft = session.#draft;
@@ -70,7 +70,7 @@ class Session {
 
   /**
    * Applies the changes of `updateAllDevices` to the calling request's session.
-   * @param {Session} session @param {string} user @param {Changes} changes
+   * @param {PublicSession} session @param {string} user @param {Changes} changes
    */
   static async applyOwnUpdate(session, user, changes) {
     const core = session.#core;
@@ -132,7 +132,7 @@ class Session {
   get needsCommit() {
     const draft = this.#draft;
     try {
-      return this.#pendingCalls > 0 || Boolean(draft.cookie.unsent) || draft.cookie.isOutdated
+      return this.#pendingCalls > 0 || Boolean(draft.cookie.unsent) || draft.cookie.needsIssuing
         || draft.isCookieAging || draft.isModified;
     } catch {
       return true; // `commit` will report the value that cannot be serialized as JSON.
@@ -321,7 +321,7 @@ class Session {
         throw error;
       } finally {
         // A failed call may have changed the id too, as when a login's reply was lost.
-        if (canSetCookie && draft.cookie.isOutdated) draft.cookie.issue();
+        if (canSetCookie && draft.cookie.needsIssuing) draft.cookie.issue();
         draft.pending.markStored();
       }
     });
@@ -332,6 +332,6 @@ class Session {
   }
 }
 
-addOlderNames(Session);
+addOlderNames(PublicSession);
 
-module.exports = { Session, formatOf };
+module.exports = { PublicSession, formatOf };

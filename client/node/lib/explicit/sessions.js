@@ -1,4 +1,5 @@
-// Implements the `Sessions` class of cloakroom-session/core, documented in core.d.ts.
+// What applications import as `Sessions` from cloakroom-session/core, documented in core.d.ts. It
+// wraps the internal `Sessions` of ../core, which the managed store for Express uses too.
 'use strict';
 const { bearerIdOf } = require('../bearer');
 const { addOlderNames } = require('../compat/older-names');
@@ -11,7 +12,7 @@ const { text } = require('../link');
 const { Sockets } = require('../sockets/sockets');
 const { facadeOf, sessionOf } = require('./facade');
 const { checkMaxAge, lifetimeIn, maxAgeOf } = require('./lifetime');
-const { Session, formatOf } = require('./session');
+const { PublicSession, formatOf } = require('./session');
 
 /** @import * as api from '../../core' */
 /** @import { Options, Settings } from './session' */
@@ -22,7 +23,7 @@ const COOKIE_VALUE = /^[\w.~-]{22,256}$/;
 /** @param {string | null} [value] */
 const validCookie = (value) => (value && COOKIE_VALUE.test(text(value)) ? value : '');
 
-class Sessions {
+class PublicSessions {
   #core;
   #check;
   #acceptsBearer;
@@ -74,7 +75,7 @@ class Sessions {
     stored.join(scope);
     stored.hasSocketAccess = socket || isCookieless;
     this.#prepare(stored, options.form);
-    const session = new Session(stored, settings);
+    const session = new PublicSession(stored, settings);
     scope.explicit = session;
     return facadeOf(session);
   }
@@ -132,8 +133,9 @@ class Sessions {
     const caller = currentScope()?.explicit;
     const format = formatOf(this.#userOf);
     const { count, changes } = await updateAll(this.#core, format, user, set, remove);
-    const isOwn = caller instanceof Session && Session.coreOf(caller).sessions === this.#core;
-    if (isOwn) await Session.applyOwnUpdate(caller, user, changes);
+    const isOwn = caller instanceof PublicSession
+      && PublicSession.coreOf(caller).sessions === this.#core;
+    if (isOwn) await PublicSession.applyOwnUpdate(caller, user, changes);
     return count;
   }
 
@@ -144,12 +146,12 @@ class Sessions {
 
   /** @type {api.Sessions['watch']} */
   watch(session, onEnd) {
-    return this.#sockets.watcher.watch(Session.coreOf(sessionOf(session)), onEnd);
+    return this.#sockets.watcher.watch(PublicSession.coreOf(sessionOf(session)), onEnd);
   }
 
   /** @type {api.Sessions['closeWith']} */
   closeWith(socket, session) {
-    return this.#sockets.closeWith(socket, Session.coreOf(sessionOf(session)));
+    return this.#sockets.closeWith(socket, PublicSession.coreOf(sessionOf(session)));
   }
 
   /** @type {api.Sessions['guard']} */
@@ -158,6 +160,6 @@ class Sessions {
   }
 }
 
-addOlderNames(Sessions);
+addOlderNames(PublicSessions);
 
-module.exports = { Sessions };
+module.exports = { PublicSessions };

@@ -41,11 +41,12 @@ function sendHeaders(state, args, writeHead) {
   const { id, user } = isSaved ? core : unsavedLogin(state);
   if (!isSaved) saveEarly(state, id, user);
   const { assigned, next } = ids;
-  if (id === core.id) chooseCookie(state, user);
+  if (id === core.id) chooseCookie(state);
   try {
     if (mayAdjust) return adjustCookie(state, writeHead);
     return writeHead();
   } finally {
+    ids.cookieOverride = undefined;
     ids.assigned = assigned;
     ids.next = isSaved && core.id ? undefined : next;
     recordSentId(state, id);
@@ -89,12 +90,12 @@ function saveEarly(state, id, user) {
 
 /**
  * Decides what express-session finds in `req.sessionID` when the session needs no new id.
- * @param {RequestState} state @param {string} user
+ * @param {RequestState} state
  */
-function chooseCookie({ core, ids }, user) {
+function chooseCookie({ core, ids }) {
   if (core.cookie !== core.id) {
     // The reply to a login or renewal was lost, so the browser gets both ids.
-    ids.next = { id: core.cookie, user, reads: 0 };
+    ids.cookieOverride = core.cookie;
     ids.assigned = undefined;
   } else if (!core.id || core.isStale) {
     // Without an id, express-session sets no cookie. That upholds the rule "a late response keeps
@@ -133,9 +134,9 @@ function sendEnd(state, { hasSaved }, end) {
   const isLate = core.id ? core.isStale && core.id === ids.sent : core.cookieWasReplaced;
   if (isLate && ids.sent) withdrawCookie(res, ids.sent);
   // express-session's own save is needed only for an empty session under `saveUninitialized`.
-  site.ending = { req, isSaved: hasSaved || !ids.draft };
+  site.ending = { req, isSaved: hasSaved || !ids.provisional };
   // Pin the session id, so that changes made after `res.end` cannot replace it.
-  if (req.session && !ids.draft) ids.assigned ??= { id: core.id || state.id };
+  if (req.session && !ids.provisional) ids.assigned ??= { id: core.id || state.id };
   try {
     return end();
   } finally {
@@ -150,7 +151,7 @@ function sendEnd(state, { hasSaved }, end) {
  */
 function recordHandshakeCookie(state) {
   const { ids, req } = state;
-  if (req.upgrade && ids.draft && !req.socket?.bytesWritten) ids.sent = state.id;
+  if (req.upgrade && ids.provisional && !req.socket?.bytesWritten) ids.sent = state.id;
 }
 
 module.exports = { recordHandshakeCookie, sendEnd, sendHeaders };

@@ -18,11 +18,17 @@ class Ids {
    * The provisional id of a new session. A login replaces it if nobody has read it yet.
    * @type {string | undefined}
    */
-  draft;
+  provisional;
   /** The new id that was sent in the response headers. @type {string | undefined} */
   sent;
   /** An override for `req.sessionID`. @type {{id: unknown} | undefined} */
   assigned;
+  /**
+   * The cookie value with two ids, after a lost reply. It is set only while the headers are being
+   * written, when express-session must find it in place of the session id.
+   * @type {string | undefined}
+   */
+  cookieOverride;
   /**
    * The id that express-session reads before the application runs. express-session sets the cookie
    * if the id has changed by the time of the response.
@@ -41,8 +47,8 @@ class Ids {
 
   /** Makes up the id of a request that has no session. */
   begin() {
-    this.draft = newId();
-    this.#first = this.draft;
+    this.provisional = newId();
+    this.#first = this.provisional;
   }
 
   /** Returns the id for express-session's first read, and undefined from then on. */
@@ -68,7 +74,7 @@ class Ids {
   reserve(user, core) {
     if (this.next && !user) return;
     // An anonymous id stays in the cluster slot of the session that it continues.
-    const id = user ? newId(user) : this.draft ?? newId(core.user || core.id);
+    const id = user ? newId(user) : this.provisional ?? newId(core.user || core.id);
     this.next = { id, user, reads: 0 };
   }
 
@@ -92,7 +98,7 @@ class Ids {
    * @param {Session} core @param {import('./save').Write} write
    */
   afterWrite(core, { id, mayDeriveId }) {
-    this.draft = undefined;
+    this.provisional = undefined;
     // The application read `req.sessionID` during this write, but the login stored its derived id.
     // Keep the one that the application saw, so that the next save moves the session there.
     const appSawOtherId = mayDeriveId && this.isFinal(id) && core.id !== id;
@@ -103,7 +109,7 @@ class Ids {
   /** Drops the ids that are not stored. */
   forget() {
     this.next = undefined;
-    this.draft = undefined;
+    this.provisional = undefined;
   }
 }
 

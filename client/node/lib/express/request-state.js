@@ -118,6 +118,7 @@ class RequestState {
     const { core, ids } = this;
     const first = ids.takeFirst();
     if (first) return first;
+    if (ids.cookieOverride) return ids.cookieOverride;
     // Hide the id created by `regenerate` until the next save, because it still opens the old data.
     const isHidden = this.#isRegenerated && !ids.isDelivered(core.id);
     if (core.id && !this.req.session && !isHidden) return core.id;

@@ -243,7 +243,7 @@ class CloakroomStore extends expressSession.Store {
   /** @param {string} sid @param {import('../core/fields').Data} data */
   async #touchById(sid, data) {
     if (this.#site.presented) {
-      const { isRefused } = await this.#reader.openById(sid, 'socket');
+      const { isRefused } = await this.#reader.openById(sid, 'noTouch');
       if (isRefused) return;
     }
     const ofSocket = this.#socketSessions.get(sid);
