@@ -142,7 +142,8 @@ function rotateCommand({ id: oldId, sessions }, { id, options, login, isDerived 
   return (args, seen) => {
     const send = (/** @type {Arg[]} */ noReuse) => sessions.issue('ROTATE',
       [tokenOf(oldId), 'TO', id, ...noReuse, ...options, ...args, ...seen], login);
-    // A derived id is unsafe without NOREUSE, so login.js has its own fallback for older servers.
+    // Without NOREUSE, every duplicate login would pass for a retry, and lose its changes. So on an
+    // older server, login.js uses a random id. A real retry omits it: see `allowRepeat`.
     if (isDerived) return send(['NOREUSE']);
     return sessions.features.overlaps.optional(['NOREUSE'], send);
   };

@@ -34,6 +34,14 @@ function mayRetry(name, error) {
  * Prepares a command for its retry after a lost reply. If the first ROTATE has taken effect, the
  * old id is already replaced. With NOREUSE the server would refuse the retry for that reason.
  * Without it, the server recognizes the repeat by the new id, and reports success.
+ *
+ * If the first ROTATE never arrived, the retry finds one of three things. None gives the request a
+ * session that it could not have had with NOREUSE:
+ *   - The old id is still current. NOREUSE would have made no difference.
+ *   - A duplicate login has stored the same derived id, for the same user. The retry passes for a
+ *     repeat, so the browser is logged in, but this request's changes to the data are lost.
+ *   - Another request has stored another id. The retry fails with NOSESSION, and at worst the
+ *     server counts it as token reuse.
  * @param {string[]} command
  */
 function allowRepeat(command) {

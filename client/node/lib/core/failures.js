@@ -34,7 +34,8 @@ async function failWrite(session, cause) {
  * replies to the retries of `Commands.call`. The old id has ended, so a browser that kept it would
  * lose its session. The request fails in any case, but its error page gets the right cookie:
  *   - If the new id opens a session, the command has taken effect. The cookie is the new id.
- *   - If it opens none, the command has had no effect. The cookie stays.
+ *   - If it opens none, the cookie stays. This assumes that a command which has had no effect by
+ *     the end of its retries never will. If it does arrive later, the browser is logged out.
  *   - If that read fails too, the new id is unconfirmed. `Session.cookie` then contains both ids,
  *     and `Sessions.open` tries both at the next request. A request that had no session gets no
  *     cookie, as it has nothing to lose.

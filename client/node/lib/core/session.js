@@ -105,6 +105,8 @@ class Session {
     return Boolean(this.refusedId);
   }
 
+  // state.js compares the words outdated, stale, superseded, replaced and late.
+
   /** Whether the request arrived with a superseded id, and still has it. */
   get isOutdated() {
     return this.id === this.outdatedId;

@@ -1,4 +1,14 @@
 // A request's view of its stored session. docs/store-rules.md#states defines each state.
+//
+// Five words describe an id that another request has overtaken:
+//   superseded  A renewal has issued a newer id. This one still works, for its grace period.
+//   outdated    It was already superseded when the request arrived, so it may be a stolen one.
+//   replaced    It works no more, but its session lives on under a newer id: after a login, or
+//               after the grace period.
+//   late        Said of a request whose id was replaced within JUST_REPLACED_MS. It has no usable
+//               session, and must not start one (`cookieWasReplaced`).
+//   stale       Superseded or ended, so the response must not send the id again. An id that is
+//               replaced after the request has read its session counts as ended.
 'use strict';
 
 // For how long after a login or renewal a request with the old id counts as one that left the
@@ -29,7 +39,9 @@ const State = Object.freeze({
  * @property {number} seen the version that the request has read. Its writes spare later updates.
  * @property {number} readAt when the id was last known to be valid, on the monotonic clock
  * @property {import('./fields').Fields} fields
- * @property {string} [handle] the session handle, unless the request has created the session
+ * @property {string} [handle] the server's name for the session in device lists. It opens nothing.
+ *   It outlasts renewals and logins, and changes when the user is removed. A request that has
+ *   created the session has yet to ask for it.
  * @property {Replacement} [replaced] set if a login or renewal has invalidated the request's id
  * @property {string} [newest] the NEWEST field, which identifies the latest session id
  * @property {string} [undo] the UNDO field, which holds values from before recent id renewals

@@ -24,9 +24,11 @@ const UNDO_CONFLICTS_MAX = 8;
 /**
  * Sends a write without a version, so that changes to different fields do not conflict.
  *
- * Once a session's user has been removed, the server demands a version. So the write is repeated
- * with the version that this request knows. That succeeds if the request read the session after
- * the logout. If it read the session before, it fails again, and the changes are dropped.
+ * From the removal of a session's user until its next login, the server demands a version: that of
+ * the logout, or a later one. So the write is repeated with the version that this request knows.
+ * That succeeds if the request read the session after the logout. If it read the session before, it
+ * fails again, and the changes are dropped. The error does not tell the logout's version, so the
+ * comparison is left to the server.
  * @param {Session} session @param {(args: Arg[]) => Promise<any>} command @param {Arg[]} args
  */
 function sendMerging(session, command, args) {

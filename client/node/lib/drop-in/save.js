@@ -1,14 +1,21 @@
 // The drop-in store's save. The frameworks call `set` for logins, logouts and ordinary changes
-// alike, so `classifySave` first decides which one is meant. Each kind is one SESSION.SAVE.
+// alike, so `classifySave` first decides which one is meant. Each kind is one SESSION.SAVE, but
+// `logIn` sends a second if the server refuses the first.
 //
-// Every save names the handle of the session that the request has read (IFHANDLE). Suppose that
-// this request reads the session, another request logs out, and this one then saves. The logout has
-// ended the session or given it a new handle, so the server refuses the save. The store drops it
-// without an error, by the rule "what has ended stays ended".
+// A save of a session that was read names its handle (IFHANDLE). CREATE has none to name, nor has a
+// save after a read that found nothing. Suppose that this request reads the session, another one
+// logs out, and this one then saves. The logout has ended the session or given it a new handle, so
+// the server refuses the save. `saveSession` drops it, by the rule "what has ended stays ended",
+// and `set` reports success. Only `compareAndSet` in store.js can fail then, for @fastify/session.
 //
-// If the reply to a save is lost, even a login's, `Commands.call` sends the same command again, and
-// the server applies it once. If no reply ever arrives, `set` fails. The framework has chosen the
-// id and owns the cookie, so the store has nothing more to do.
+// If the reply to a save is lost, `Commands.call` sends the same command again. Most saves keep the
+// handle, even a visitor's login, so the repeat just writes the same values. END_LOGIN and RESTART
+// change it. The server computes the new handle from the old one, and so recognizes their repeat:
+// it reports success if the session has that handle, and the command's user and data.
+//
+// If no reply ever arrives, `set` fails, and the save may or may not have taken effect. The
+// framework sets its cookie as after any failed save, with the id that it has chosen. The next
+// request finds whatever the server has under that id: the new data, the old data or no session.
 'use strict';
 const { droppedLogin } = require('../core/auth-age');
 const { invariant } = require('../invariant');

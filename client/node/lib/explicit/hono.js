@@ -58,11 +58,14 @@ function cloakroom(options) {
       const exchange = await open(c, http);
       c.set('sessions', sessions);
       c.set('session', exchange.session);
+      // Hono catches a route's Error inside `next`, even that of a failed `login()`, and puts its
+      // error page into `c.res`. That page goes on like any other, and gets its cookie below.
       await exchange.run(next);
       await exchange.finish(() => Object.fromEntries(c.res.headers));
       const response = exchange.savingLate(c.res);
       if (response !== c.res) c.res = response;
     } catch (error) {
+      // The read or the commit has failed, or Hono has passed on a thrown value that is no Error.
       discard(c);
       throw error;
     } finally {
