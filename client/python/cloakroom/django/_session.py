@@ -27,6 +27,7 @@ from .._binding import GUEST, DeviceCheck
 from .._calls import Cloakroom
 from .._checker import Audit
 from .._codec import Data
+from .._compat import pickles
 from .._context import Context, shared
 from .._core import RequestSession
 from .._devices import Devices, device_meta
@@ -43,6 +44,8 @@ from ._visit import RequestState
 
 _ENDED = "The session has ended during the request."
 _REFUSALS = SessionLimit, Blocked, Revoked, CookieNotSendable
+
+pickles.register_old_names(RequestState)
 
 
 def _native(data: Data) -> Data:
@@ -116,6 +119,10 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         # Set by a login or `create`: the data to go back to if a server error follows.
         self._data_after_undo: Data | None = None
         register_session(self)
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        self.__dict__.update(state)
+        pickles.upgrade(self)
 
     @functools.cached_property
     def serializer(self) -> Any:
