@@ -36,7 +36,7 @@ const (
 // save decides what kind of save the library has asked for, and sends it.
 func (r *dropInRequest[K]) save(ctx context.Context, id string, fields Fields, ttl time.Duration) error {
 	d := r.store
-	fields = r.restoreLongID(fields)
+	fields = r.restoreLongID(id, fields)
 	user, err := d.UserOf(fields)
 	if err != nil {
 		return err

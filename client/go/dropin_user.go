@@ -6,9 +6,9 @@ package cloakroom
 // make it another user's. The field of such a long id therefore also has its exact digits.
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"math"
 	"reflect"
 	"regexp"
@@ -82,27 +82,48 @@ func longIDOf(field string) string {
 	return wrapper.LongID
 }
 
-// restoreLongID returns the fields of a save with the exact user.
+// restoreLongID returns the fields of a save under id, with the exact user.
 //
 // The request has read a long id, the codec has rounded it, and the library now saves the rounded
 // value. If that is still the value that was read, the field that was read takes its place.
-func (r *dropInRequest[K]) restoreLongID(fields Fields) Fields {
+func (r *dropInRequest[K]) restoreLongID(id string, fields Fields) Fields {
 	d := r.store
 	key := d.options.UserKey
-	if d.library.IsGob || longIDOf(fields[key]) != "" {
+	field := fields[key]
+	isLoggedOut := field == ""
+	isExact := d.library.IsGob || longIDOf(field) != ""
+	if isLoggedOut || isExact {
 		return fields
 	}
+	read := r.userFieldAsRead(id, field)
+	if longIDOf(read) == "" {
+		return fields
+	}
+	return fields.with(Fields{key: read})
+}
+
+// userFieldAsRead returns the field from which the library has decoded the user that it now saves
+// as field under id, or "" if the request has read no such user.
+//
+// A request may have read the sessions of two users whose ids round to the same value, and must not
+// give one user's session to the other. So the session with this id decides. Failing that, one that
+// the request has ended does, because a renewal ends a session before it saves the copy.
+func (r *dropInRequest[K]) userFieldAsRead(id, field string) string {
+	d := r.store
+	key := d.options.UserKey
+	var ofEnded, ofAny string
 	for _, session := range r.sessions {
 		read := session.fields[key]
-		if longIDOf(read) == "" {
+		if !d.isSameValue(key, read, field) {
 			continue
 		}
-		changes := d.diff(Fields{key: read}, Fields{key: fields[key]})
-		if len(changes) == 0 {
-			restored := maps.Clone(fields)
-			restored[key] = read
-			return restored
+		if session.id == id {
+			return read
 		}
+		if session.endedByRequest {
+			ofEnded = cmp.Or(ofEnded, read)
+		}
+		ofAny = cmp.Or(ofAny, read)
 	}
-	return fields
+	return cmp.Or(ofEnded, ofAny)
 }

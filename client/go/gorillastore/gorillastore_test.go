@@ -314,3 +314,35 @@ func TestLoginAfterALogoutInOneRequestGetsANewID(t *testing.T) {
 		t.Error("only the new cookie may open the new login")
 	}
 }
+
+// Both ids round to the same float64. gob keeps them exact.
+func TestUsersWithLongIDsLogOutAndStayApart(t *testing.T) {
+	const first, second = "1234567890123456789", "1234567890123456790"
+	for _, ids := range [][2]any{
+		{1234567890123456789, 1234567890123456790},
+		{int64(1234567890123456789), int64(1234567890123456790)},
+	} {
+		store, _ := start(t)
+		expect := func(step string, wantFirst, wantSecond int) {
+			firsts, _ := store.Devices(t.Context(), first)
+			seconds, _ := store.Devices(t.Context(), second)
+			if len(firsts) != wantFirst || len(seconds) != wantSecond {
+				t.Errorf("%T: after %s, the users have %d and %d devices", ids[0], step, len(firsts), len(seconds))
+			}
+		}
+		cookie := open(store, open(store, "").save("user", ids[0])).save("cart", 3)
+		expect("a login", 1, 0)
+		cookie = open(store, cookie).save("user", ids[1])
+		expect("another user's login", 0, 1)
+
+		session := open(store, cookie)
+		delete(session.Values, "user")
+		cookie = session.save("flash", "bye")
+		expect("a removal", 0, 0)
+
+		session = open(store, open(store, cookie).save("user", ids[0]))
+		store.Delete(session.r, httptest.NewRecorder(), session.Session)
+		session.save("flash", "bye")
+		expect("Delete", 0, 0)
+	}
+}
