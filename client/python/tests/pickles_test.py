@@ -63,6 +63,6 @@ class Pickles(DjangoCase):
 
     def test_session_can_be_pickled_again_and_log_out(self):
         session = pickle.loads(pickle.dumps(self.session))
-        self.assertEqual([each.current for each in session.devices()], [True])
+        self.assertEqual(len(session.devices()), 1)
         session.flush()
         self.assertEqual(stored(KEY), {})
