@@ -49,3 +49,23 @@ test('Fetch: a rethrown error leaves the extension of the cookie to the next pag
   const page = await visit(cookie, () => new Response());
   assert.match(page.headers.get('set-cookie'), /Max-Age=1000/);
 });
+
+// With a device cookie, a login starts no new session if its own has ended meanwhile.
+test('Fetch: a refused login fails its page, unless it may be a copy of the user', async (t) => {
+  const client = await connect(t);
+  const withSession = cloakroom({ client, namespace: 'shop', bindToDevice: true });
+  for (const [isAnnounced, wanted] of [[true, 'NOSESSION'], [false, 200]]) {
+    const ana = await withSession.sessions.open();
+    await ana.login('ana');
+    const headers = { cookie: `sid=${ana.id}; sid.device=any` };
+    const request = new Request('https://localhost/', { headers });
+    const outcome = await withSession(request, async (session) => {
+      if (isAnnounced) session.beginLogin();
+      await session.regenerate();
+      await ana.logout();
+      session.user = 'ana';
+      return new Response('Welcome');
+    }).then(({ status }) => status, ({ code }) => code);
+    assert.deepEqual([outcome, await withSession.sessions.devices('ana')], [wanted, []]);
+  }
+});

@@ -5,7 +5,7 @@ const { droppedLogin } = require('../core/auth-age');
 const { keysOfOtherUser } = require('../core/users');
 const { noCookie } = require('../headers');
 const { newId, slotOf } = require('../ids');
-const { noSession, option, record, unless } = require('../link');
+const { hasCode, noSession, option, record, unless } = require('../link');
 const { BrowserCookie } = require('./browser-cookie');
 const { LIFETIME, checkMaxAge, isAging, startingNow } = require('./lifetime');
 const { PendingUser, Regeneration } = require('./pending-user');
@@ -45,6 +45,20 @@ const RegenerateKind = Object.freeze({
  * @property {string | null | undefined} keptUser the user whom they name
  * @property {boolean} canSetCookie
  */
+
+/** The NOSESSION of a login that has checked a credential. @param {unknown} cause */
+const refusedLogin = (cause) => Object.assign(noSession({ cause }), { isRefusedLogin: true });
+
+/**
+ * Handles the error of an automatic save. If another request has logged out meanwhile, the changes
+ * are dropped by the rule "what has ended stays ended", and the page is sent all the same. That
+ * includes a login which may only have copied the user, and so is a renewal. An announced login
+ * fails the request, as in Express, because its page would tell the user that she is logged in.
+ * @param {any} error
+ */
+function dropIfEnded(error) {
+  if (!hasCode(error, 'NOSESSION') || Object(error).isRefusedLogin) throw error;
+}
 
 class Draft {
   #core;
@@ -218,7 +232,12 @@ class Draft {
     let id;
     if (mayBeCopy) id = newId(user);
     else if (shownId && slotOf(shownId) === slotOf(user)) id = shownId;
-    await this.logIn(user, { maxAge: this.#settings.maxAge, id });
+    try {
+      await this.logIn(user, { maxAge: this.#settings.maxAge, id });
+    } catch (error) {
+      if (isAnnounced && hasCode(error, 'NOSESSION')) throw refusedLogin(error);
+      throw error;
+    }
   }
 
   /** Ends the login, and keeps the id and the data. */
@@ -322,4 +341,4 @@ class Draft {
   }
 }
 
-module.exports = { Draft };
+module.exports = { Draft, dropIfEnded };

@@ -5,8 +5,8 @@ const { CookieFormat } = require('../cookie');
 const { newScope, runIn, runningScope, scopeOf } = require('../core/scope');
 const { Binding, guestNameOf } = require('../device');
 const { addAtWriteHead, isEventStream, isShared, isStreamed } = require('../headers');
-const { unless } = require('../link');
 const { onClose } = require('../listeners');
+const { dropIfEnded } = require('./draft');
 const { PublicSessions } = require('./sessions');
 
 /** @import * as api from '../../core' */
@@ -107,15 +107,13 @@ class Exchange {
       saving = this.session.commit({ extendCookie });
     }
     this.#isFinished = true;
-    // If another request has logged out meanwhile, the commit fails with NOSESSION. By the rule
-    // "what has ended stays ended" the changes are dropped, and the page is sent all the same.
-    return saving?.catch(unless('NOSESSION'));
+    return saving?.catch(dropIfEnded);
   }
 
   /** Some libraries, such as tRPC, send the headers before they run the application's code. */
   async saveLate() {
     if (!this.session.isModified()) return;
-    await this.session.save().catch(unless('NOSESSION'));
+    await this.session.save().catch(dropIfEnded);
   }
 
   /**

@@ -4,9 +4,9 @@ const { io } = require('next/cache');
 const requestApi = require('next/headers');
 const { NextResponse } = require('next/server');
 const { lazyClient } = require('../clients');
+const { dropIfEnded } = require('../explicit/draft');
 const { exchangesFor } = require('../explicit/exchange');
 const { responseFor } = require('../explicit/fetch');
-const { unless } = require('../link');
 const { singleton } = require('../singleton');
 const { requireNext } = require('../versions');
 const { trackResponses } = require('./responses');
@@ -48,7 +48,7 @@ const httpOf = ({ headers, method = '', url = BASE_PATH }) => ({
  * @param {import('../../core').Session} session */
 async function save(session) {
   if (!session.needsCommit) return;
-  await session.save().catch(unless('NOSESSION'));
+  await session.save().catch(dropIfEnded);
 }
 
 /** @param {api.Options} options @param {typeof requestApi} next @returns {api.Adapter} */
