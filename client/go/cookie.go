@@ -43,13 +43,17 @@ func (m *Manager) isFromBrowser(r *http.Request) bool {
 	if r.Header["Sec-Fetch-Site"] != nil {
 		return true
 	}
-	isWebSocket := strings.EqualFold(r.Header.Get("Upgrade"), "websocket")
-	if r.Header["Origin"] != nil && !isWebSocket {
+	if r.Header["Origin"] != nil && !isWebSocket(r) {
 		return true
 	}
 	// Over plain HTTP, a same-origin GET has neither header. A cookie alone proves nothing, because
 	// native clients keep cookies too.
 	return strings.HasPrefix(r.UserAgent(), "Mozilla/") && m.hasSessionCookie(r)
+}
+
+// isWebSocket recognizes a WebSocket's handshake. HTTP/2 names the protocol in a pseudo-header.
+func isWebSocket(r *http.Request) bool {
+	return strings.EqualFold(r.Header.Get("Upgrade"), "websocket") || r.Header.Get(":protocol") == "websocket"
 }
 
 // hasSessionCookie reports whether a request has the cookie of a session or of a guest session.

@@ -53,6 +53,7 @@ func (s *Session) load(ctx context.Context) error {
 		}
 		if found.status == idCurrent {
 			s.cookieID = id
+			s.cookieWasAnonymous = found.session.user == ""
 			s.storedSession = found.session
 			return nil
 		}

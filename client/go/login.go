@@ -83,6 +83,8 @@ func (s *Session) logIn(ctx context.Context, l *login) error {
 	}
 	invariant(s.id != "" && s.mustSendCookie, "a login has an id that the response will send")
 	s.user = l.user
+	s.hasLateSession = false
+	s.markAnonymousLogin(ctx, l)
 	// The user is logged in from here on, and an error does not undo that.
 	return s.fitLifetime(ctx, l.lifetime)
 }
@@ -90,6 +92,13 @@ func (s *Session) logIn(ctx context.Context, l *login) error {
 // storeLogin tries three steps in turn. A step that finds no session to continue returns
 // ErrNoSession, and leads to the next. Any other error, such as a lost reply, ends the login.
 func (s *Session) storeLogin(ctx context.Context, l *login) error {
+	if s.hasLateSession {
+		// The login that has replaced the cookie id may be a duplicate, so joining comes first.
+		err := s.joinDuplicateFromLateSession(ctx, l)
+		if !errors.Is(err, ErrNoSession) {
+			return err
+		}
+	}
 	newID, isDerived := s.chooseLoginID(l)
 
 	isOtherUser := s.user != "" && s.user != l.user
@@ -114,15 +123,23 @@ func (s *Session) storeLogin(ctx context.Context, l *login) error {
 // new id from it, so the browser is logged in as one device, whichever response it keeps. Nobody
 // can compute that id without the secret. See the rule "a form can be sent twice".
 func (s *Session) chooseLoginID(l *login) (id string, isDerived bool) {
-	secret := s.manager.options.Secret
 	hasIssuedID := s.id != "" && s.id != s.cookieID
-	if len(secret) == 0 || s.cookieID == "" || hasIssuedID {
+	if !s.canDeriveID() || hasIssuedID {
 		return randomID(l.user), false
 	}
+	return s.derivedID(l), true
+}
+
+func (s *Session) canDeriveID() bool {
+	return len(s.manager.options.Secret) > 0 && s.cookieID != ""
+}
+
+// derivedID returns the id that all requests with this cookie id and this form compute.
+func (s *Session) derivedID(l *login) string {
 	form := []string{s.manager.namespace, s.cookieID, l.user, s.httpRequest.Method, s.httpRequest.URL.Path}
-	mac := hmac.New(sha256.New, secret)
+	mac := hmac.New(sha256.New, s.manager.options.Secret)
 	fmt.Fprintf(mac, "%q %t", form, l.isReauth)
-	return placedID(l.user, string(mac.Sum(nil))), true
+	return placedID(l.user, string(mac.Sum(nil)))
 }
 
 // rotateSession logs the request's own session in under newID. The old id gets no grace period: see

@@ -55,6 +55,7 @@ func (s *Session) forgetSession() {
 	s.storedSession = storedSession{}
 	s.changes = Fields{}
 	s.unconfirmedID = ""
+	s.hasLateSession = false
 }
 
 // RemoveUser ends the login, but keeps the id and the values.

@@ -42,8 +42,11 @@ func (s *Session) createAnonymous(ctx context.Context) error {
 	if wasJustReplaced {
 		// The browser sent this request with its old id, just before the response to a login gave
 		// it a new one. The cookie of an anonymous session would overwrite that, and log the user
-		// out. See the rule "a replaced id starts no session".
-		return nil
+		// out. See the rule "a replaced id starts no session", and double_click.go for its exception.
+		mayStart := s.isPageAfterAnonymousLogin(ctx)
+		if !mayStart {
+			return nil
+		}
 	}
 
 	m := s.manager
@@ -57,6 +60,7 @@ func (s *Session) createAnonymous(ctx context.Context) error {
 	}
 	s.storedSession = storedSession{id: asString(asMap(reply)["token"]), version: 1, fields: fields}
 	s.changes = Fields{}
+	s.hasLateSession = wasJustReplaced
 	s.mustSendCookie = true
 	return nil
 }

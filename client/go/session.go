@@ -24,7 +24,11 @@ type Session struct {
 	isBearer    bool
 	// cookieWasRefused is true if the cookie id had a live session that it could not open, because
 	// the id had just been replaced or the session is bound to a device.
-	cookieWasRefused bool
+	cookieWasRefused   bool
+	cookieWasAnonymous bool // whether the cookie id has opened an anonymous session
+	// hasLateSession is true while the request has an anonymous session that it has started although
+	// it is late. See double_click.go.
+	hasLateSession bool
 
 	// What the response will carry.
 	unconfirmedID  string // the new id of a login or renewal whose reply was lost
