@@ -69,29 +69,37 @@ module Cloakroom
 
       # Sends an idempotent command whose outcome decides which cookie is valid. After a lost reply, it resends the
       # command for RESEND_SECONDS, by the rule "a lost reply logs nobody out", and then raises the last error.
-      #   despite               the errors that count as a lost reply
+      #   despite               the error replies that count as a lost reply. UNCERTAIN is a cluster node's reply when
+      #                         it has forwarded the command, and cannot tell whether the primary has run it
       #   began                 for a login, as described in Login
       #   first_attempt_option  an option that is left out when the command is resent
       def insist(*args, despite: %w[UNCERTAIN], began: nil, first_attempt_option: nil)
-        return call(*args) unless began || first_attempt_option
+        deadline = nil
+        loop do
+          return attempt(args, began, first_attempt_option)
+        rescue Redis::BaseConnectionError, Redis::CommandError => e
+          raise if e.is_a?(Redis::CommandError) && !e.message.start_with?(*despite)
 
-        send_with_fresh_options([*args, *first_attempt_option], began)
-      rescue Redis::BaseConnectionError, Redis::CommandError => e
-        raise if e.is_a?(Redis::CommandError) && !e.message.start_with?(*despite)
+          now = AuthAge.now / 1000
+          deadline ||= now + RESEND_SECONDS
+          raise if now > deadline
 
-        now = AuthAge.now / 1000
-        deadline ||= now + RESEND_SECONDS
-        raise if now > deadline
-
-        first_attempt_option = nil
-        sleep(RESEND_PAUSE)
-        retry
+          first_attempt_option = nil
+          sleep(RESEND_PAUSE)
+        end
       end
 
       # Returns a client with the same settings and a separate connection.
       def new_redis = borrow(&:dup)
 
       private
+
+      # Makes one attempt of #insist.
+      def attempt(args, began, option)
+        return call(*args) unless began || option
+
+        send_with_fresh_options([*args, *option], began)
+      end
 
       # Sends a command without the client's own retries, which would repeat options that hold for one attempt only. A
       # PING connects first, because connecting inside redis-rb 5's +without_reconnect+ may raise another library's

@@ -68,7 +68,7 @@ module Cloakroom
       # The logged-in user, as recorded on the server.
       def user = @storage.record.user
 
-      # Whether the request is late: another request has given the browser a newer id.
+      # Whether the request is late: the server has replaced its cookie id. The browser may or may not get the new one.
       def cookie_was_replaced? = request_cookie.cookie_was_replaced?
 
       # Whether #reset has moved the session to an id that no browser knows.
@@ -198,7 +198,8 @@ module Cloakroom
       end
 
       # Stores everything, and returns whether the response must set the cookie. Raises Gone if another request has
-      # ended the session or its login, unless this request logs in with a credential.
+      # ended the session or its login. A login with a credential then starts a new session instead, but it too raises
+      # Gone if its user was logged out everywhere after the credential's check began.
       #   seconds     the cookie lifetime that the application has set, if any; 0 lasts until the browser closes
       #   keep_empty  stores a new session even if it has no data
       def commit(data, seconds: nil, keep_empty: false)

@@ -83,6 +83,8 @@ module Cloakroom
           state.contents.restore(data)
           state.save
         end
+        # A write that was dropped because the session has ended also counts as a success, since Rack would only log a
+        # misleading warning. Rack then calls #set_cookie, which sets none for such a write.
         state.stored_id || generate_sid
       end
 

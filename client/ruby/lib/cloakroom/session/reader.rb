@@ -4,7 +4,11 @@ module Cloakroom
   module Session
     # Fetches sessions with SESSION.GET JOINED: redis-rb parses an array many times slower than Ruby splits a string.
     class Reader
-      # The options of a read that does not extend the session, and raises Replaced instead of counting as token reuse.
+      # The options of a read that leaves no trace. NOTOUCH does not extend the session. NOREUSE prevents "token reuse".
+      #
+      # Token reuse is a command with an id that has been replaced, and whose grace period is over. The server takes it
+      # for a sign of theft: it counts it, and under the policy "on-reuse revoke" ends the session. With NOREUSE, any
+      # command with such an id fails with REPLACED instead, and has no effect.
       PEEK = %w[NOTOUCH NOREUSE].freeze
 
       def initialize(connection, namespace)

@@ -5,7 +5,9 @@ module Cloakroom
     # The methods of Record that replace the session's id. Like those of RecordWrites, they send only the changed
     # fields.
     module RecordRotations
-      # The errors after which the rotation may have been stored, so that it is sent again as after a lost reply.
+      # The error replies after which the rotation may have been stored, so that it is sent again as after a lost reply.
+      #   UNCERTAIN   a cluster node has forwarded the command, and has got no reply from the primary
+      #   NOREPLICAS  too few replicas have confirmed the write, which the primary may keep all the same
       UNCONFIRMED = %w[UNCERTAIN NOREPLICAS].freeze
       private_constant :UNCONFIRMED
 
@@ -35,9 +37,16 @@ module Cloakroom
 
       # Sends SESSION.ROTATE, and records what a failure means for the old id.
       #
-      # A connection error gets here only after Connection#insist has given up. The new id is then unconfirmed, and the
-      # request fails without a cookie. If the server has not stored the rotation, the browser's old id still works. If
-      # it has, the browser has lost its session: the permitted difference "an unknown outcome can lose the session".
+      # A connection error or an UNCONFIRMED reply gets here only after Connection#insist has given up. The new id is
+      # then unconfirmed, and the request fails without a cookie:
+      #
+      # - If the server has stored the rotation, the browser has lost its session. That is a known limit, which
+      #   docs/store-rules.md lists as "an unknown outcome can lose the session".
+      # - If it has not, the browser's old id still works. The exception is a login after +reset_session+, because
+      #   that call has already invalidated the old id.
+      #
+      # Only a connection error sets State::UNKNOWN, because an application can rescue it from +reset_session+ and go on
+      # with this record. After an error reply nothing goes on: the save fails, or Core#reset ends the session.
       def rotate_to(id, args, began = nil)
         check_token
         reply = keeping_updates(args) { |all_args| send_rotation(command("ROTATE", "TO", id, *all_args), began) }
@@ -52,7 +61,8 @@ module Cloakroom
 
       # The server accepts a repeated rotation from the same old id to the same new id, and applies no changes for it.
       # That makes the resend after a lost reply safe. But a duplicate login sends the same two ids, and must not lose
-      # its changes that way. So only the first attempt has NOREUSE, which fails if the old id is replaced already.
+      # its changes that way. So the first attempt has NOREUSE. As in Reader::PEEK, an old id that is replaced already
+      # then gets REPLACED, which here reveals the duplicate. A resend leaves it out, to be accepted as a repeat.
       def send_rotation(args, began)
         compat.with_no_reuse(read_session: -> { read }) do |no_reuse|
           @connection.insist(*args, despite: UNCONFIRMED, began: began, first_attempt_option: no_reuse)

@@ -8,15 +8,20 @@ module Cloakroom
     # safe to resend, except for #increment, which is never resent.
     #
     # A write never brings back what another request has ended, by the rule "what has ended stays ended". It raises
-    # Gone:
+    # Gone, or its subclass Replaced:
     #
-    # - If the other request has destroyed the session, the server answers NOSESSION.
-    # - If it has only removed the user, the id still exists, and the server answers VERCONFLICT. #with_logout_check
-    #   turns that into Gone, and so does Record#latest for a ConditionalWrite.
+    #   The other request's logout         Its command          The reply to this request's write
+    #   Core#log_out                       SESSION.DESTROY      NOSESSION
+    #   Core#reset, while it still runs    SESSION.ROTATE       NOSESSION, or REPLACED to a command with NOREUSE
+    #   Core#reset, once it has finished   SESSION.DESTROY      NOSESSION
+    #   Core#remove_user, keeping the id   SESSION.SET LOGOUT   VERCONFLICT
+    #
+    # #with_logout_check turns VERCONFLICT into Gone, and so does Record#latest for a ConditionalWrite.
     module RecordWrites
       # Creates the session. With NX, it is safe to resend after a lost reply: the server then answers nil, and
       # #already_existed? is true. If no reply arrives at all, the connection error fails the request. The browser keeps
-      # its cookie, and a session that the server may have stored stays unused until it expires.
+      # its cookie. A session that the server may have stored just expires, unless it has a login's derived id and the
+      # user sends the form again within seconds. LoginWriter#join_duplicate then continues in it.
       def create(id, user, fields, *options, began: nil)
         Invariant.check(token.nil?, "only a blank record is created")
         reply = @connection.insist("SESSION.PUT", @client.namespace, id, user, "NX", *options,

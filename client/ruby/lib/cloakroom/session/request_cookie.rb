@@ -24,7 +24,7 @@ module Cloakroom
         @client = config.client
         @browser = browser
         @id = id
-        @state = :no_session # Becomes :had_session once the id opens one, and :replaced if the browser has a newer id.
+        @state = :no_session # Becomes :had_session if the id opens one, and :replaced if the server has replaced it.
       end
 
       def inspect = "#<#{self.class} #{@state}>"
@@ -38,7 +38,7 @@ module Cloakroom
       # Whether the cookie id has opened a session, and is not known to be replaced.
       def had_session? = @state == :had_session
 
-      # Whether the request is late: another request has given the browser a newer id.
+      # Whether the request is late: the server has replaced its cookie id. The browser may or may not get the new one.
       def cookie_was_replaced? = @state == :replaced
 
       # Returns the Record of the cookie id, or nil.
@@ -61,7 +61,7 @@ module Cloakroom
         @state = :had_session
       end
 
-      # Asks the server whether the browser has got a newer id since the request read its session.
+      # Asks the server whether it has replaced the cookie id since the request read its session.
       def check_if_replaced
         return unless had_session?
         return unless seconds_since_replaced

@@ -7,6 +7,14 @@ module Cloakroom
     # Warden's +set_user+ assigns its key and sets +renew+, and Devise's +bypass_sign_in+ only assigns it. Both
     # are seen here, whereas Warden's callbacks miss the second and can be switched off.
     #
+    # A logout takes one of three ways:
+    #
+    # - Warden's +logout+ with a scope, as in Devise's <tt>sign_out(:user)</tt>, deletes the key. #key_deleted then
+    #   calls Core#remove_user for the owner, or Core#remove_scope for another user.
+    # - Its +logout+ without a scope, as in Devise's logout action by default, does so for each scope that it has
+    #   loaded. It then calls +reset_session+, which reaches Core#reset through RequestState#delete.
+    # - If the application clears the session or overwrites the key, #prepare_save completes the logout.
+    #
     # With Warden, a session can have a user in each scope. The server knows only one of them, the session's owner.
     class Logins
       # A user whom a remember cookie has added to the session.

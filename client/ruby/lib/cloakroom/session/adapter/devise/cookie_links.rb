@@ -47,6 +47,9 @@ module Cloakroom
       end
 
       # Saves the session with the block, which returns whether it has done so, and then updates the cookies.
+      #
+      # If the block raises, no cookie needs discarding. The error also passes through ActionDispatch::Cookies, which
+      # then adds none of the request's cookies to the error page.
       def commit
         owner = logins.schedule
         @credential_login = owner && logins.credential_login?
