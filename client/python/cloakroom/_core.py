@@ -118,6 +118,10 @@ class RequestSession(Reader, Login):
     def _start_anonymous_session(self, new: Snapshot) -> Plan[None]:
         """Starts a session, unless the request must drop its changes."""
         invariant(self.token is None, "An anonymous session replaces no other session")
+        if self.is_known_late and not self.can_send_cookie:
+            # A late request has dropped its changes and sent its headers. The data still has them,
+            # and a save after the body, as in the ASGI middleware, must drop them again.
+            return
         is_late = yield from self.cookie_was_replaced()
         if is_late:
             return  # The rule "a replaced id starts no session".

@@ -51,6 +51,13 @@ class AsgiCase(StoreCase):
 
 
 class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
+    async def test_late_request_drops_its_changes_without_an_error(self):
+        old = self.cookie
+        await self.visit(lambda session: session.reauth())
+        self.jar["session"] = old
+        await self.visit(lambda session: session.update(flash="Please log in"))
+        self.assertNotIn("set-cookie", self.headers)
+
     async def test_cookie_attributes_follow_the_options_and_the_scheme(self):
         usual = "Path=/; HttpOnly; SameSite=Lax; Max-Age=1209600"
         for options, attributes in (
