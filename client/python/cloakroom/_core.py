@@ -124,7 +124,9 @@ class RequestSession(Reader, Login):
             return
         is_late = yield from self.cookie_was_replaced()
         if is_late:
-            return  # The rule "a replaced id starts no session".
+            is_exempt = yield from self._is_page_after_anonymous_login()
+            if not is_exempt:
+                return  # The rule "a replaced id starts no session".
         if self.refused_token and not self.can_send_cookie:
             return  # A socket that has failed the device check cannot get a guest cookie.
         yield from self._start_new_session("", new)

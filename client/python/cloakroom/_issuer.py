@@ -15,7 +15,8 @@ import secrets
 from collections.abc import Iterable
 from typing import Any
 
-from ._bearer import NO_ID
+from . import _login_marker
+from ._bearer import NO_ID, FindHeader
 from ._codec import Fields
 from ._context import Context
 from ._device_state import DeviceState
@@ -40,13 +41,21 @@ class Issuer(Record, DeviceState):
     # cookie is None again after a login. RequestCookie explains `form`.
     request_cookie: str | None = None
     form: tuple[str, ...] = ()
+    find_header: FindHeader | None = None  # The framework sets it if it has the request's headers.
     is_known_late = False  # The last result of `cookie_was_replaced`.
     is_skipped = False  # Whether the option `skip` excludes this request.
     has_ended = False  # Whether this request has ended the browser's session.
     has_two_ids = False  # Whether the cookie has two ids, because an earlier reply was lost.
     _cookie_use = CookieUse.NONE
+    _has_read_cookie_session = False  # Unlike `_cookie_use`, this is never reset.
+    # The cookie id, if it has opened an anonymous session and may still need a login marker.
+    _anonymous_cookie_id: str | None = None
     _browsers_token: str | None = None  # The token that the response need not send again.
     _take_over: TakeOver | None = None
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Copies and pickles of a session do not contain the request's headers."""
+        return vars(self) | {"find_header": None}
 
     def require_store(self) -> None:
         if self.is_skipped:
@@ -121,6 +130,23 @@ class Issuer(Record, DeviceState):
             replaced_id = yield from cookie.replaced_id(RECENT_S + self.context.elapsed_s())
             self.is_known_late = bool(replaced_id)
         return self.is_known_late
+
+    def _is_page_after_anonymous_login(self) -> Plan[bool]:
+        """Whether this late request may start a session after all, as _login_marker.py explains. A
+        request that has read the session before the login cannot be the page that follows it."""
+        cookie = self._followed_cookie()
+        if not cookie or self._has_read_cookie_session or not self._is_page():
+            return False
+        for cookie_id in cookie.ids:
+            is_marked = yield from _login_marker.exists(self.store, cookie_id)
+            if is_marked:
+                return True
+        return False
+
+    def _is_page(self) -> bool:
+        if not self.find_header or self.socket_access or self.bearer is not None:
+            return False
+        return not _login_marker.is_background_request(self.find_header)
 
     def ignore_request_cookie(self) -> None:
         """A late request may not set a cookie, unless it logs in. Call this for a login that does

@@ -15,6 +15,7 @@ import functools
 import time
 from typing import Any, NamedTuple
 
+from . import _login_marker
 from ._codec import Data
 from ._errors import (Exists, NoSession, Quota, Replaced, Revoked, SessionLimit, UserMismatch,
                       VersionConflict, WrongDevice, invariant, log)
@@ -50,13 +51,23 @@ class Login(Issuer):
     auth_at: int | None = None  # When the credentials for the next login were fetched.
     # A session that this request has ended or left. A later login may copy its data.
     _left_session: PreviousSession | None = None
+    _is_login_automatic = False
     _has_joined_duplicate = False
     _spared_handle: str | None = None  # The device that this request has spared in a revocation.
 
     def mark_login_automatic(self) -> None:
         """Declares that the request's login has checked no credential. It then gets no derived id,
-        and cannot join the session of another login."""
+        cannot join the session of another login, and leaves no login marker."""
         self.form = ()
+        self._is_login_automatic = True
+
+    def mark_anonymous_login(self) -> Plan[None]:
+        """Stores the login marker, if a browser's visitor has just logged in with a credential.
+        Call this after a login that does not go through `login`."""
+        cookie_id = self._anonymous_cookie_id
+        self._anonymous_cookie_id = None
+        if cookie_id and not self._is_login_automatic and self.bearer is None:
+            yield from _login_marker.add(self.store, cookie_id)
 
     def login(self, user: str, data: Data, *, is_reauth: bool = False) -> Plan[None]:
         """Logs in under a new token, with no grace period. A rejected login changes nothing.
@@ -77,6 +88,7 @@ class Login(Issuer):
         presented = presented_tokens(self.store.namespace)
         if presented and self.token:
             presented.admitted[self.token] = user
+        yield from self.mark_anonymous_login()
 
     def log_in_keeping_token(self, data: Data) -> Plan[None]:
         """Logs the current user in again without changing the token, as Django does. Falls back to
@@ -273,7 +285,10 @@ class Login(Issuer):
         has_read_login = is_same_session and self.user
         if not has_read_login:
             yield from self._require_no_revocation(duplicate, user)
-        args = self._timeouts(user, new.lifetime) + self._changes(new, {})
+        # A late page may have started a session of its own, as in Django's `cycle_key`. What it has
+        # saved there is missing from the duplicate's session, so all of its fields are changes.
+        own_fields = {} if self._has_read_cookie_session else new.fields
+        args = self._timeouts(user, new.lifetime) + self._changes(new, own_fields)
         merge = self.store.keeping_updates(seen_version, self.store.on, "SET", duplicate.token,
                                            *args)
         version = yield from self._issue(duplicate.token, user, merge)

@@ -178,6 +178,8 @@ class Reader(Issuer):
         if cookie == self.request_cookie and self._cookie_use is CookieUse.NONE:
             self.request_cookie = token
             self._cookie_use = CookieUse.OPENED
+            self._has_read_cookie_session = True
+            self._anonymous_cookie_id = None if self.user else token
 
     def _open_guest_session(self, touch: bool) -> Plan[Data]:
         """The cookie has opened no session. Turns to the guest cookie, if the request is to use

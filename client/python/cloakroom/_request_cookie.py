@@ -6,6 +6,7 @@ This upholds two rules:
   same cookie id. Both compute the same *derived id*. Only the request that replaces the cookie id
   may issue the derived id, so it is never issued twice. The other request can only join.
 - "A replaced id starts no session". A late request can ask whether its cookie id was replaced.
+  _login_marker.py has the exception.
 
 A login that begins a new session, as after `clear`, cannot rotate the cookie id. It rotates a
 *placeholder* instead: an empty session whose id is computed from the cookie id. The server then

@@ -398,9 +398,11 @@ class Sessions(_Sessions):
              header: _bearer.FindHeader | None = None) -> Session:
         """Reads the session of a cookie's value. An unknown value gives an empty session. `meta`
         describes the device. On a WebSocket, pass `can_set_cookie=False`. With the option `secret`,
-        pass the request's method and path as `form`. With `bearer`, pass a function that finds a
-        request header as `header`, and None for a missing cookie."""
+        pass the request's method and path as `form`. `header` finds a request header by its name in
+        lowercase. The option `bearer` needs it, and None for a missing cookie. Without it, a login
+        form that follows a double click gets no session for 10 seconds."""
         session = Session(self)
+        session._core.find_header = header
         cookie = session._id_in(cookie, header)
         session._run(session._open(cookie, meta, can_set_cookie=can_set_cookie, form=form))
         return session
@@ -416,6 +418,7 @@ class AsyncSessions(_Sessions):
                    can_set_cookie: bool = True, form: tuple[str, ...] = (),
                    header: _bearer.FindHeader | None = None) -> AsyncSession:
         session = AsyncSession(self)
+        session._core.find_header = header
         cookie = session._id_in(cookie, header)
         await session._run(session._open(cookie, meta, can_set_cookie=can_set_cookie, form=form))
         return session

@@ -202,6 +202,7 @@ class FlaskTest(FlaskCase):
         for _ in range(2):
             self.with_cookies(old, log_in)
             keys.add(self.cookies["session"])
+        self.headers = {"Accept": "application/json"}
         self.with_cookies(old, lambda: flask.flash("Please log in"))
         self.assertEqual((self.sent, len(keys), len(self.room.devices("ana"))), ([], 1, 1))
 
@@ -241,9 +242,9 @@ def automatic_login(get_response):
 
 
 class DjangoTest(DjangoCase):
-    def in_tab(self, key, action):
+    def in_tab(self, key, action, accept="text/html"):
         """Sends a request from another tab, and returns the key that its response sets."""
-        tab = Client(raise_request_exception=False)
+        tab = Client(raise_request_exception=False, HTTP_ACCEPT=accept)
         tab.cookies["sessionid"] = key
         response = in_another_request(
             lambda: tab.get("/", view=lambda request: action(request) or HttpResponse()))
@@ -267,7 +268,7 @@ class DjangoTest(DjangoCase):
         self.assertEqual((keys, len(cloakroom().devices(ANA.pk))), ([self.key], 1))
         self.assert_sees(ANA, 3)
 
-    def test_late_request_gets_a_key_but_no_cookie(self):
+    def test_late_background_request_gets_a_key_but_no_cookie(self):
         def create(request):
             request.session.create()
             self.assertTrue(request.session.session_key)
@@ -278,7 +279,7 @@ class DjangoTest(DjangoCase):
             self.visit(lambda request: auth.login(request, user))
             for saves_always in (False, True):
                 with override_settings(SESSION_SAVE_EVERY_REQUEST=saves_always):
-                    self.assertEqual([self.in_tab(old, each) for each in (
+                    self.assertEqual([self.in_tab(old, each, "application/json") for each in (
                         create, auth.logout, lambda request: request.session.get("cart"))],
                         [None] * 3)
 

@@ -29,6 +29,7 @@ class FlaskCase(StoreCase, unittest.TestCase):
         self.app.add_url_rule("/", "page", self.page)
         self.configure()
         self.cookies = {}
+        self.headers = {}
 
     def configure(self, **options):
         self.app.session_interface = CloakroomInterface(self.client, self._testMethodName,
@@ -43,7 +44,8 @@ class FlaskCase(StoreCase, unittest.TestCase):
         """Runs `action` in a request and returns its result. `sent` gets the Set-Cookie lines."""
         self.action = action
         header = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
-        response = self.app.test_client(use_cookies=False).get("/", headers={"Cookie": header})
+        response = self.app.test_client(use_cookies=False).get(
+            "/", headers={"Cookie": header, **self.headers})
         self.status, self.body = response.status_code, response.text
         self.sent = response.headers.getlist("Set-Cookie")
         self.cookies |= dict(line.split(";")[0].split("=", 1) for line in self.sent)

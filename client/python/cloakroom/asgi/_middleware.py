@@ -140,6 +140,7 @@ class SessionMiddleware:
     def _new_session(self, scope: Scope) -> Session:
         session = Session(self._sessions)
         session._core.meta = self._meta(scope) or {}
+        session._core.find_header = header_finder(scope)
         if self._sessions._accepts_bearer:
             session._core.detect_bearer(header_finder(scope), *self._cookie.presented(scope))
         if self._device_options:

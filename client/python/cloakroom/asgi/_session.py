@@ -104,7 +104,10 @@ class Session(AsyncSession, dict[str, Any]):
         if self.get(LOGIN_KEY):
             # Replace the id, so that an earlier cookie stays anonymous, as with Starlette's signed
             # cookies.
+            was_visitor = not core.stored().get(LOGIN_KEY)
             yield from self._renew(has_grace=False)
+            if was_visitor:
+                yield from core.mark_anonymous_login()
         else:
             yield from self._save_without_login_key()
         return True

@@ -19,7 +19,7 @@ from .._errors import RefreshPending
 from .._presented import PresentedTokens
 from .._socket_access import SocketAccess
 from ..asgi._cookie import cookies_of, decoded, encoded, form_of
-from ..asgi._device import answer_proof, contents, respond, with_device_headers
+from ..asgi._device import answer_proof, contents, header_finder, respond, with_device_headers
 from ..asgi._sockets import SOCKET, Message, Receive, Scope, Send, watch_session
 from ._session import SessionStore
 from ._settings import cloakroom, device_settings, is_engine, option
@@ -134,6 +134,7 @@ async def _resolve_session(self: Any) -> None:
     if self.scope["type"] == "http" and self.activated:
         session._core.request_cookie = session._cookie
         session._core.form = form_of(self.scope)
+        session._core.find_header = header_finder(self.scope)
     # Load a socket's session now rather than lazily, because its device cookie expires.
     if SOCKET in self.scope or (session._device and session._core.socket_access):
         # Load in a thread, because a migration may query the database.

@@ -96,6 +96,7 @@ def _process_request(self: Any, request: Any) -> Any:
         request._dont_enforce_csrf_checks = True
     session._core.request_cookie = session._cookie
     session._core.form = request.method, request.path
+    session._core.find_header = header_finder(request)
     device = session._device
     if not device or not device.is_proof(request.method, request.path_info, header_finder(request)):
         return None

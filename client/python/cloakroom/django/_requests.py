@@ -17,8 +17,10 @@ from ._visit import RequestState, watch_passwords
 
 def header_finder(request: Any) -> Callable[[str], Any]:
     """Returns a function that looks up a request header by name. It reads `request.META`, because
-    `request.headers` copies all headers on first use."""
-    return lambda name: request.META.get(f"HTTP_{name.upper().replace('-', '_')}")
+    `request.headers` copies all headers on first use. It does not refer to the request, which
+    would put a session that keeps it in a reference cycle."""
+    meta = request.META
+    return lambda name: meta.get(f"HTTP_{name.upper().replace('-', '_')}")
 
 
 def add_headers(response: Any, headers: Headers) -> None:

@@ -145,6 +145,7 @@ class CloakroomInterface(SessionInterface):
             core.socket_access = SocketAccess(self._store)
         core.request_cookie = cookie
         core.form = request.method, request.path
+        core.find_header = request.headers.get
         try:
             return CloakroomSession(app, request, self.cloakroom, core, cookie)
         except RefreshPending as error:

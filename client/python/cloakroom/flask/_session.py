@@ -156,9 +156,12 @@ class CloakroomSession(Devices, SecureCookieSession):
         user = core.store.user_of(self)
         if user:
             self._replace_id(functools.partial(core.login, user))
-        else:
-            core.ignore_request_cookie()
-            self.renew()
+            return
+        was_visitor = "_user_id" not in core.stored()
+        core.ignore_request_cookie()
+        self.renew()
+        if was_visitor:
+            self._client._run(core.mark_anonymous_login())
 
     def _replace_id(self, operation: Callable[[Data], Plan[None]]) -> None:
         self._write_flask_session(operation, new_cookie=True, revert_on=(Exception,))

@@ -1,0 +1,56 @@
+"""The one exception to the rule "a replaced id starts no session".
+
+A visitor double-clicks a login form. The first request logs in, but the browser discards its reply.
+The second finds no session, fails its CSRF check, and leads to a new form. That form needs a
+session for its token, and its request still has the replaced id.
+
+So a visitor's login leaves a *login marker*: an empty anonymous session, whose id is computed from
+the cookie id. While it lasts, a page with that cookie id may start a session. The session packages
+of all languages use the same marker.
+"""
+
+import contextlib
+import hashlib
+
+from ._bearer import FindHeader
+from ._send import send
+from ._store import RECENT_S, Store
+from ._wire import Plan
+
+_PURPOSE_HEADERS = "sec-purpose", "purpose", "x-sec-purpose"
+_PAGE_DESTINATIONS = "document", "frame", "iframe"
+
+
+def is_background_request(header: FindHeader) -> bool:
+    """Whether the user will evidently not see the reply as a page. Turbo and Inertia fetch their
+    pages with scripts, so a request for HTML is a page whatever has sent it."""
+    if any("prefetch" in (header(name) or "") for name in _PURPOSE_HEADERS):
+        return True
+    accept = header("accept") or ""
+    if "html" in accept:
+        return False
+    destination = header("sec-fetch-dest")
+    if destination and destination not in _PAGE_DESTINATIONS:
+        return True
+    return header("x-requested-with") == "XMLHttpRequest" or accept not in ("", "*/*")
+
+
+def _id(namespace: str, cookie_id: str) -> str:
+    """The id contains the cookie's separator, so no cookie can open, write or end the marker."""
+    name = f"{namespace}\0{cookie_id}".encode("utf-8", "surrogateescape")
+    return f"~login:{hashlib.sha256(name).hexdigest()}"
+
+
+def add(store: Store, cookie_id: str) -> Plan[None]:
+    """Ignores every error, because the login is already stored."""
+    with contextlib.suppress(Exception):
+        yield from send("SESSION.PUT", store.namespace, _id(store.namespace, cookie_id), "", "NX",
+                        "IDLE", RECENT_S, resend=False)
+
+
+def exists(store: Store, cookie_id: str) -> Plan[bool]:
+    """A marker that cannot be read counts as missing, so the rule applies without its exception."""
+    with contextlib.suppress(Exception):
+        found = yield from store.peek(_id(store.namespace, cookie_id), "NODATA")
+        return bool(found)
+    return False
