@@ -3,6 +3,8 @@ In the mode `plain` it has a session as JSON in a key, so that there is somethin
 
 import binascii
 import contextlib
+import email.message
+import hashlib
 import http.server
 import itertools
 import json
@@ -58,11 +60,27 @@ def cookie_note(seconds: int) -> dict[str, str]:
     return {".lifetime": json.dumps({"maxAge": seconds, "sentAt": int(time.time() * 1000)})}
 
 
+def login_marker(token: str) -> str:
+    return "~login:" + hashlib.sha256(f"{NS}\0{token}".encode()).hexdigest()
+
+
+def is_background_request(headers: email.message.Message) -> bool:
+    if any("prefetch" in headers.get(name, "")
+           for name in ("Sec-Purpose", "Purpose", "X-Sec-Purpose")):
+        return True
+    accept = headers.get("Accept", "")
+    if "html" in accept:
+        return False
+    return (headers.get("Sec-Fetch-Dest", "document") not in ("document", "frame", "iframe")
+            or headers.get("X-Requested-With") == "XMLHttpRequest" or accept not in ("", "*/*"))
+
+
 class Session:
     """The session of one request. If `cookie` is set, the response must send it."""
 
-    def __init__(self, token: str, meta: dict[str, str], began: float) -> None:
+    def __init__(self, token: str, meta: dict[str, str], began: float, is_page: bool) -> None:
         self.sent_token, self.meta, self.began, self.cookie = token, meta, began, ""
+        self.is_page = is_page
         self.is_refused = False  # then the request starts no session, unless it logs in
         found = token and self.load(token)
         if token and not found and not self.is_refused and MODE in ("keep", "move"):
@@ -128,9 +146,18 @@ class Session:
     def set(self, fields: dict[str, str]) -> None:
         if self.token:
             self.write("SESSION.SET", *pairs("FIELDS", fields))
-        elif not self.is_refused:
+        elif not self.is_refused or self.is_page_after_anonymous_login():
             words = [*lifetime(AGE), *pairs("FIELDS", fields | cookie_note(AGE))]
             self.begin(call("SESSION.ANON", NS, *words), AGE)
+
+    def is_page_after_anonymous_login(self) -> bool:
+        marker = login_marker(self.sent_token)
+        return self.is_page and bool(call("SESSION.GET", marker, "NOTOUCH", "NODATA", "NS", NS))
+
+    def mark_anonymous_login(self) -> None:
+        if self.token and not self.user:
+            with contextlib.suppress(ReplyError, OSError, EOFError):
+                call("SESSION.PUT", NS, login_marker(self.token), "", "NX", "IDLE", 10)
 
     def age(self) -> list[typing.Any]:
         return ["AUTHAGE", lambda: int((time.monotonic() - self.began) * 1000)]
@@ -147,6 +174,7 @@ class Session:
             reply = reply or call("SESSION.GET", token, "NODATA", "NS", NS)
             if self.user:
                 self.logout()
+        self.mark_anonymous_login()
         self.begin([*reply, "token", token], seconds)
         if named(reply)["deadline"] / 1000 < time.time() + seconds - 60 and not logged_once:
             logged_once.add("cut")
@@ -261,12 +289,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
         path, _, words = self.path.partition("?")
         query = dict(urllib.parse.parse_qsl(words))
         token = self.headers.get("Cookie", "").removeprefix("sid=")
+        if token.startswith("~"):  # No cookie may name a login marker.
+            token = ""
         if MODE == "plain":
             return serve_plain(path, query, token)
         began = time.monotonic()
         wait_at_gate(query, "early")
-        session = Session(token, {"agent": self.headers["User-Agent"],
-                                  "ip": self.client_address[0]}, began)
+        meta = {"agent": self.headers["User-Agent"], "ip": self.client_address[0]}
+        session = Session(token, meta, began, is_page=not is_background_request(self.headers))
         wait_at_gate(query)
         body = serve(path, query, session)
         session.extend_cookie()
