@@ -44,6 +44,25 @@ module DuplicateLoginCases
       assert_nil @sent
       assert_equal 8, data[USER]
     end
+
+    define_method("test_only_a_page_starts_a_session_after_a_login_with_#{name}") do
+      old = fill_cart
+      visit(&form)
+      starts = %w[application/json text/html].map do |accept|
+        @env = { "HTTP_ACCEPT" => accept }
+        visit(old) { |session| session[:csrf] = 1 }
+        !@sent.nil?
+      end
+      assert_equal [[false, true], 8], [starts, data[USER]]
+    end
+  end
+
+  def test_login_succeeds_without_its_marker
+    old = fill_cart
+    marker = "~login:#{Digest::SHA256.hexdigest("#{@client.namespace}\0#{old}")}"
+    refusing(marker => "QUOTA full") { log_in }
+    visit(old) { |session| session[:csrf] = 1 }
+    assert_equal [nil, 1], [@sent, handles.size]
   end
 
   def test_duplicate_login_works_after_its_first_attempt_has_failed

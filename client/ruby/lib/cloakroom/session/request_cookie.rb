@@ -9,7 +9,7 @@ module Cloakroom
     # browser from them:
     #
     # - "A replaced id starts no session." A late request would otherwise start an anonymous session, whose cookie
-    #   would overwrite the new one. #cookie_was_replaced? tells Storage not to.
+    #   would overwrite the new one. #may_start_session? tells Storage not to. LoginMarker has the exception.
     # - "A form can be sent twice." Duplicate logins compute the same #derived_id and share one session, so the browser
     #   is logged in whichever reply it keeps.
     class RequestCookie
@@ -41,12 +41,27 @@ module Cloakroom
       # Whether the request is late: the server has replaced its cookie id. The browser may or may not get the new one.
       def cookie_was_replaced? = @state == :replaced
 
+      # Whether the request may store a new anonymous session. A late request may only if it is a page, and has arrived
+      # after a password login had replaced its anonymous id.
+      def may_start_session?
+        return true unless cookie_was_replaced?
+        return false if !@arrived_late || browser.background_request?
+
+        login_marker.exists?
+      end
+
+      # Writes the LoginMarker if +login+, which is stored, has checked the credential of an anonymous browser.
+      def mark_anonymous_login(login)
+        login_marker.store(WINDOW_SECONDS) if @was_anonymous && login.proof == :credential
+      end
+
       # Returns the Record of the cookie id, or nil.
       def find_session
         return unless well_formed?
 
         record = @config.find(@id, browser)
         @state = :had_session if record
+        @was_anonymous = record && record.user.nil?
         record
       rescue Replaced => e
         arrived_with_replaced_id(e.seconds_ago)
@@ -122,6 +137,8 @@ module Cloakroom
 
       def placeholder = Placeholder.new(@client, @id)
 
+      def login_marker = LoginMarker.new(@client, @id)
+
       def arrived_with_replaced_id(seconds_ago)
         if browser.socket?
           browser.record_replaced_id(seconds_ago)
@@ -130,6 +147,7 @@ module Cloakroom
           @client.reader.read(@id)
         elsif placeholder.login_still_exists?
           @state = :replaced
+          @arrived_late = true
         end
       end
 

@@ -56,7 +56,7 @@ module Cloakroom
       # Stores a new anonymous session. A late request may not, by the rule "a replaced id starts no session".
       def create(id, wanted)
         Invariant.check(record.token.nil?, "only a request without a session creates one")
-        raise Gone, "the browser has a newer session id" if request_cookie.cookie_was_replaced?
+        raise Gone, "the browser has a newer session id" unless request_cookie.may_start_session?
 
         @record = record.blank.create(id, nil, settings.with_lifetime_field(wanted), *settings.options_for_new_id(nil))
         settings.fit_lifetime(record)
@@ -93,7 +93,7 @@ module Cloakroom
       def log_in(id, wanted, login)
         @config.delete_old_key(record.token)
         result = LoginWriter.new(request_cookie, record, settings, login).log_in(id, wanted)
-        adopt_login(result)
+        adopt_login(result, login)
       end
 
       # Stores a login before the commit. The browser's session and its settings stay valid in case the request fails.
@@ -101,7 +101,7 @@ module Cloakroom
         login_settings = settings.after_login(anonymous: !record.user)
         result = LoginWriter.new(request_cookie, record, login_settings, login).log_in_without_rotating(id, wanted)
         @settings = login_settings
-        adopt_login(result)
+        adopt_login(result, login)
       end
 
       # Continues with a session that a remember cookie has resumed.
@@ -192,7 +192,8 @@ module Cloakroom
         @settings = SessionSettings.new(@config, request_cookie.browser, lifetime, private_meta: record.private_meta)
       end
 
-      def adopt_login(result)
+      def adopt_login(result, login)
+        request_cookie.mark_anonymous_login(login)
         @delivery.end_on_delivery(record) if result.ends_previous
         @record = result.record
         @delivery.record_login(result)

@@ -12,7 +12,9 @@ module Cloakroom
       COOKIE_IN_TRANSIT = 30
       # Workers of all versions must derive the same ids, so this text cannot change.
       DERIVED_ID_SALT = "cloakroom twins"
-      private_constant :COOKIE_IN_TRANSIT, :DERIVED_ID_SALT
+      PURPOSE_HEADERS = %w[HTTP_SEC_PURPOSE HTTP_PURPOSE HTTP_X_SEC_PURPOSE].freeze
+      PAGE_DESTINATIONS = %w[document frame iframe].freeze
+      private_constant :COOKIE_IN_TRANSIT, :DERIVED_ID_SALT, :PURPOSE_HEADERS, :PAGE_DESTINATIONS
 
       attr_reader :request
 
@@ -36,6 +38,20 @@ module Cloakroom
       end
 
       def socket? = request.get_header("HTTP_UPGRADE").to_s.casecmp?("websocket")
+
+      # Whether the headers show that the user will not see the reply as a page. Turbo loads pages with +fetch+, so
+      # Accept counts before Sec-Fetch-Dest.
+      def background_request?
+        return true if PURPOSE_HEADERS.any? { |name| header(name).include?("prefetch") }
+
+        accept = header("HTTP_ACCEPT")
+        return false if accept.include?("html")
+
+        destination = header("HTTP_SEC_FETCH_DEST")
+        return true unless destination.empty? || PAGE_DESTINATIONS.include?(destination)
+
+        header("HTTP_X_REQUESTED_WITH") == "xmlhttprequest" || !["", "*/*"].include?(accept)
+      end
 
       # Records that the cookie id of a socket's handshake was replaced.
       def record_replaced_id(seconds_ago)
@@ -82,6 +98,10 @@ module Cloakroom
       def session_key = [@store.send(:namespace), @store.key, cookie]
 
       def setup = @store.send(:setup)
+
+      private
+
+      def header(name) = request.get_header(name).to_s.b.strip.downcase
     end
   end
 end

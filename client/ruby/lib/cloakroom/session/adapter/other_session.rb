@@ -63,6 +63,8 @@ module Cloakroom
 
       def socket? = false
 
+      def background_request? = true
+
       def warn(text) = Kernel.warn("cloakroom: #{text}")
 
       private

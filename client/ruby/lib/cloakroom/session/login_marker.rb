@@ -1,0 +1,32 @@
+# frozen_string_literal: true
+
+require "digest"
+
+module Cloakroom
+  module Session
+    # The empty session that tells a late page that a password login has replaced its anonymous id.
+    #
+    # A user double-clicks a login form. The browser drops the first reply, which has the new cookie, and the second
+    # request fails its CSRF check. She is shown a new form, whose token needs a session, but she still has the old id.
+    # So that page is exempt from the rule "a replaced id starts no session".
+    class LoginMarker
+      def initialize(client, cookie_id)
+        @client = client
+        @cookie_id = cookie_id
+      end
+
+      def store(seconds)
+        @client.connection.call("SESSION.PUT", @client.namespace, id, "", "NX", "IDLE", seconds)
+      rescue Redis::BaseError
+        nil # The login is stored, and must get its cookie.
+      end
+
+      def exists? = !@client.connection.call("SESSION.GET", id, "NOTOUCH", "NODATA", "NS", @client.namespace).nil?
+
+      private
+
+      # All packages use this id. No cookie can match it, because valid session ids have no tilde or colon.
+      def id = "~login:#{Digest::SHA256.hexdigest("#{@client.namespace.to_s.b}\0#{@cookie_id.b}")}"
+    end
+  end
+end
