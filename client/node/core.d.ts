@@ -137,7 +137,9 @@ export interface OpenOptions {
   form?: { method: string; url: string; action?: string };
   /**
    * Finds a request header by its lowercase name, for the option `bearer`. A bearer request
-   * ignores the cookie's value, which must be null or undefined if there is no cookie.
+   * ignores the cookie's value, which must be null or undefined if there is no cookie. The headers
+   * also tell a page from a background request, so that a page can start a session after a double
+   * click on the login form.
    */
   header?: (name: string) => string | null | undefined;
   /** Whether a cookie can still be set. If not, calls that need one fail with `NOCOOKIE`. */

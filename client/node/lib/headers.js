@@ -18,6 +18,9 @@ const ALLOWING = /^(public|(s-maxage|max-age)="?0*[1-9])/i;
 const FORBIDDING = /^(private|no-store|no-cache|0)$/i;
 const CACHE_DIRECTIVE = /[^\s,"](?:[^,"]|"[^"]*")*/g;
 
+const PURPOSE_HEADERS = ['sec-purpose', 'purpose', 'x-sec-purpose'];
+const PAGE_DESTINATIONS = ['document', 'frame', 'iframe'];
+
 /** @param {unknown} cacheControl */
 const directivesOf = (cacheControl) => (String(cacheControl ?? '').match(CACHE_DIRECTIVE) ?? [])
   .map((directive) => directive.trim());
@@ -91,6 +94,21 @@ function addAtWriteHead(res, headers) {
 const isEventStream = (method, accept) => method === 'GET' && accept === 'text/event-stream';
 
 /**
+ * Whether the headers show that the user will not see the response as a page. Turbo sends its forms
+ * with `fetch`, but asks for HTML. Some clients send no Sec-Fetch headers.
+ * @param {import('./bearer').FindHeader} header
+ */
+function isBackgroundRequest(header) {
+  if (PURPOSE_HEADERS.some((name) => header(name)?.includes('prefetch'))) return true;
+  const accept = header('accept') ?? '';
+  if (accept.includes('html')) return false;
+  const destination = header('sec-fetch-dest');
+  if (destination && !PAGE_DESTINATIONS.includes(destination)) return true;
+  if (header('x-requested-with') === 'XMLHttpRequest') return true;
+  return accept !== '' && accept !== '*/*';
+}
+
+/**
  * Whether a response is a stream, judging by its headers, since the body does not reveal that.
  * @param {Headers} headers
  */
@@ -108,6 +126,6 @@ const noCookie = (subject) => new CloakroomError(`NOCOOKIE ${subject} needs a ne
   + 'must be made in a request, before the headers are sent');
 
 module.exports = {
-  addAtWriteHead, headersOf, isCacheHeader, isEventStream, isPageHeader, isShared, isStreamed,
-  makePrivate, noCookie,
+  addAtWriteHead, headersOf, isBackgroundRequest, isCacheHeader, isEventStream, isPageHeader,
+  isShared, isStreamed, makePrivate, noCookie,
 };

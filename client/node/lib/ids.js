@@ -3,6 +3,7 @@
 const { createHash, createHmac, randomBytes } = require('node:crypto');
 
 const PREFIX = 'cr_';
+const LOGIN_MARKER_PREFIX = '~login:';
 const ID_BYTES = 24;
 const SLOT_MASK = 16383;
 const LETTERS = Buffer.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_');
@@ -64,6 +65,17 @@ const derivedId = (secret, message, home) => placedId((attempt) => (
 const placeholderId = (id) => `stand-in:${createHash('sha256').update(id).digest('base64url')}`;
 
 /**
+ * The id of the login marker for a cookie id: see core/login-marker.js. All packages compute it
+ * alike.
+ * @param {string} namespace @param {string} id
+ */
+const loginMarkerId = (namespace, id) => (
+  LOGIN_MARKER_PREFIX + createHash('sha256').update(`${namespace}\0${id}`).digest('hex'));
+
+/** @param {string} id */
+const isLoginMarkerId = (id) => id.startsWith(LOGIN_MARKER_PREFIX);
+
+/**
  * Whether this module generated the id, in which case connect-redis cannot have a key for it.
  * @param {string} id
  */
@@ -85,4 +97,7 @@ const eitherId = (next, old) => `${next}~${old}`;
 /** The ids in a cookie's value. This package puts the newer one first. @param {string} cookie */
 const idsOf = (cookie) => /^([\w-]{32,38})~(.+)/.exec(cookie)?.slice(1) ?? [cookie];
 
-module.exports = { derivedId, eitherId, idsOf, isOwnId, newId, slotOf, placeholderId, tokenOf };
+module.exports = {
+  derivedId, eitherId, idsOf, isLoginMarkerId, isOwnId, loginMarkerId, newId, slotOf, placeholderId,
+  tokenOf,
+};

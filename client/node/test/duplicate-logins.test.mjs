@@ -39,7 +39,7 @@ for (const express of ['express-4', 'express']) {
         [login('bob'), true]]) {
         await one.store.clear();
         const [first, second] = await sendTwice(one, other, await one.after(start), page, overlaps);
-        const seen = [second.id, (await second.run(read)).passport, await one.store.length()];
+        const seen = [second.id, (await second.run(read)).passport, await one.countSessions()];
         assert.deepEqual(seen, [first.id, ANA.passport, 1], name);
       }
     }
@@ -195,8 +195,9 @@ test("Fastify: Passport's login and a login after regenerate derive ids", { skip
   await app.register(passport.initialize()).register(passport.secureSession());
   const pages = [];
   app.post('/', async (request) => void await pages[request.query.n](request));
-  const post = async (sid, page) => (await app.inject(
-    { method: 'POST', url: `/?n=${pages.push(page) - 1}`, cookies: sid && { sid } })).cookies[0];
+  const post = async (sid, page, headers) => (await app.inject({
+    method: 'POST', url: `/?n=${pages.push(page) - 1}`, cookies: sid && { sid }, headers,
+  })).cookies[0];
   const logIn = (options) => (request) => request.logIn('ana', options);
   const byHand = inTurn(({ session }) => session.regenerate(), put({ user: 'ana' }));
   for (const [start, page] of [[put({ cart: 1 }), logIn()], [put({ cart: 1 }), byHand],
@@ -209,6 +210,7 @@ test("Fastify: Passport's login and a login after regenerate derive ids", { skip
     const late = await post(value, page);
     assert.deepEqual([second.value, late.value, (await app.sessions.devices('ana')).length],
       [first.value, first.value, 1]);
-    assert.equal(await post(value, put({ flash: 'Please log in' })), undefined);
+    const background = { accept: 'application/json' };
+    assert.equal(await post(value, put({ flash: 'Please log in' }), background), undefined);
   }
 });

@@ -126,6 +126,7 @@ both('a replaced id sets no cookie, and is no reuse', async ({ store, browser, a
       (req) => { req.session = null; }]) {
       const ana = await after(start);
       const [slow, late] = [browser(ana.cookie), browser(ana.cookie)];
+      late.ownHeaders = { 'sec-fetch-dest': 'empty' }; // A page may start a session.
       await slow.open(inTurn(() => ana.run(login('ana')), page)).catch(() => {});
       await late.open(page);
       const cookies = [slow, late].map(({ headers }) => headers?.get('set-cookie') ?? null);
@@ -238,7 +239,8 @@ both('session limit: a rejected login keeps the previous session', async ({ afte
   }
 });
 
-both('concurrent store calls in one request run in order', async ({ store, after }) => {
+both('concurrent store calls in one request run in order', async (made) => {
+  const { store, after, countSessions } = made;
   const ana = await after((req) => Promise.all([1, 2, 3].map((n) => store.increment(req, 'n', n))),
     (req) => {
       store.increment(req, 'n');
@@ -247,7 +249,7 @@ both('concurrent store calls in one request run in order', async ({ store, after
     });
   assert.deepEqual(await ana.run(read), { ...ANA, n: 7, cart: 1 });
   await ana.run((req) => void req.session.regenerate());
-  assert.equal(await store.length(), 0);
+  assert.equal(await countSessions(), 0);
 });
 
 both('the absolute timeout applies only to logged-in sessions', async ({ after, send }) => {

@@ -52,9 +52,10 @@ async function joinDuplicate(session, user, id) {
     if (!isOwnLogin) await failIfRevoked(session, user, id);
     session.graceUntil = 0;
     // Keep the fields that this request has read, so that the commit writes only its own changes.
+    const hasReadFields = own.id !== '' && !session.hasLateSession;
     session.stored = {
       ...found,
-      fields: own.id ? own.fields : new Map(),
+      fields: hasReadFields ? own.fields : new Map(),
       seen: own.user === user ? own.seen : 0,
       isBehind: true,
     };

@@ -13,6 +13,7 @@ const { hasCode, noSession } = require('../link');
 const { rotateForLogin } = require('./changes');
 const { create } = require('./create');
 const { derivedIdOf, joinDuplicate } = require('./duplicate-login');
+const { markAnonymousLogin } = require('./login-marker');
 const { JUST_REPLACED_MS } = require('./state');
 
 /** @import { Arg } from '../link' */
@@ -43,6 +44,27 @@ async function logIn(session, attempt) {
   // Of a cookie with two ids, find the one that a duplicate login would derive its id from.
   if (session.cookieIds.length > 1) await session.checkPlaceholders();
   const derivedId = attempt.id ? undefined : derivedIdOf(session, user, call);
+  if (session.hasLateSession) await logInLatePage(session, attempt, derivedId);
+  else await storeLogin(session, attempt, derivedId);
+}
+
+/**
+ * Logs in a late page that has started a session of its own: see login-marker.js. It may be the
+ * second request of a double click, so it joins if it can. A rotation would make two devices.
+ * @param {Session} session @param {Attempt} attempt @param {string} [derivedId]
+ */
+async function logInLatePage(session, attempt, derivedId) {
+  const lateId = session.id;
+  let hasJoined = false;
+  if (derivedId) hasJoined = await joinDuplicate(session, attempt.user, derivedId);
+  // No browser has the late session's id, so it can do no harm if it stays until its timeout.
+  if (hasJoined) await session.sessions.destroyOwn(lateId).catch(() => {});
+  else await storeLogin(session, attempt);
+}
+
+/** @param {Session} session @param {Attempt} attempt @param {string} [derivedId] */
+async function storeLogin(session, attempt, derivedId) {
+  const { user } = attempt;
   const hasOwnSession = session.id !== '' && [user, ''].includes(session.user);
   if (hasOwnSession) {
     const hasRotated = await rotateSession(session, attempt, derivedId);
@@ -199,7 +221,7 @@ async function endPreviousSession(session, previous, user) {
 }
 
 /**
- * Logs in, and asks the browser to bind the login to its device.
+ * Logs in, leaves the login marker, and asks the browser to bind the login to its device.
  * @param {Session} session @param {Attempt} attempt
  */
 async function logInDevice(session, attempt) {
@@ -219,8 +241,11 @@ async function logInDevice(session, attempt) {
       session.refusedId = '';
       device?.endGuest();
     }
-    // Offer device binding even after an error, if the login itself took effect.
-    if (session.id !== id) await device?.offer(session.id);
+    // These steps follow even an error, if the login itself took effect.
+    if (session.id !== id) {
+      await markAnonymousLogin(session);
+      await device?.offer(session.id);
+    }
   }
 }
 

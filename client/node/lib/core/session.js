@@ -13,9 +13,10 @@ const { increment } = require('./counter');
 const { create } = require('./create');
 const { changedNames, decode, encode, withChanges } = require('./fields');
 const { logIn, logInDevice } = require('./login');
+const { checkLoginMarker } = require('./login-marker');
 const { discard, end, logOutDevice, removeUser } = require('./logout');
 const { checkForRenewal, dropExpiredUndo, renew } = require('./renewal');
-const { State, isRecent, notStored } = require('./state');
+const { CookieSession, State, isRecent, notStored } = require('./state');
 const { idleOption } = require('./timeouts');
 const { showChanges } = require('./update-all');
 
@@ -40,6 +41,13 @@ class Session {
    * @type {string[]}
    */
   cookieIds = [];
+  /** @type {typeof CookieSession[keyof CookieSession]} */
+  cookieSession = CookieSession.NONE;
+  /** Whether the request is late, and has found the login marker of its cookie id. */
+  hasLoginMarker = false;
+  isBearer = false;
+  /** Whether a browser may show the response as a page. False if the headers are unknown. */
+  isPage = () => false;
   /** The `readAt` of the session that the request has left, if any. @type {number | undefined} */
   abandonedReadAt;
   /** Whether the request itself has ended a session. */
@@ -135,6 +143,16 @@ class Session {
    */
   get cookieWasReplaced() {
     return isRecent(this.replaced);
+  }
+
+  /** Whether the rule "a replaced id starts no session" applies, and its exception does not. */
+  get isDeniedNewSession() {
+    return this.cookieWasReplaced && !(this.hasLoginMarker && this.isPage());
+  }
+
+  /** Whether this is a late page, in the anonymous session that it has started. */
+  get hasLateSession() {
+    return this.hasLoginMarker && this.id !== '' && !this.user;
   }
 
   /** Whether a socket should reconnect, because the browser may not have had its new cookie yet. */
@@ -261,9 +279,10 @@ class Session {
    */
   async #startAnonymousSession(id) {
     await this.checkPlaceholders();
+    if (this.cookieWasReplaced && this.isPage()) await checkLoginMarker(this);
     // After a failed device check, data can only go into a guest session, which needs a cookie.
     const lacksGuestCookie = this.isRefused && (!this.device || (this.hasSocketAccess && !id));
-    if (this.cookieWasReplaced || lacksGuestCookie) {
+    if (this.isDeniedNewSession || lacksGuestCookie) {
       this.stored.fields = encode(this.data);
       return;
     }

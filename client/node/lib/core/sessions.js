@@ -1,12 +1,13 @@
 // Framework-independent access to the sessions of one namespace, with no per-request state.
 'use strict';
 const { explainUnavailable, olderReadOptions, revokeExceptId } = require('../compat/older-servers');
-const { idsOf, tokenOf } = require('../ids');
+const { idsOf, isLoginMarkerId, tokenOf } = require('../ids');
 const { hasCode, option, pages, record, unless } = require('../link');
 const { Commands } = require('./commands');
 const { hasTag, parseFull, parseJoined, viewOf } = require('./fields');
 const { asOwnRevocation, currentScope, trackRequests } = require('./scope');
 const { Session } = require('./session');
+const { CookieSession } = require('./state');
 const { idleOption } = require('./timeouts');
 
 /** @import * as api from '../../core' */
@@ -99,7 +100,7 @@ class Sessions extends Commands {
    * @param {() => Arg[]} [check] the options of GET that describe the request's device
    */
   async open(cookie, purpose = 'page', check = undefined) {
-    const ids = cookie ? idsOf(cookie) : [];
+    const ids = cookie ? idsOf(cookie).filter((id) => !isLoginMarkerId(id)) : [];
     let replaced;
     for (const id of ids) {
       let stored;
@@ -112,6 +113,7 @@ class Sessions extends Commands {
       if (!stored) continue;
       const session = new Session(this, stored);
       session.cookieIds = [id];
+      session.cookieSession = stored.user ? CookieSession.USER : CookieSession.ANONYMOUS;
       return session;
     }
     return this.#openWithoutSession(ids, replaced, purpose);

@@ -6,7 +6,7 @@
 //   replaced    It works no more, but its session lives on under a newer id: after a login, or
 //               after the grace period.
 //   late        Said of a request whose id was replaced within JUST_REPLACED_MS. It has no usable
-//               session, and must not start one (`cookieWasReplaced`).
+//               session (`cookieWasReplaced`), and may start one only by login-marker.js.
 //   stale       Superseded or ended, so the response must not send the id again. An id that is
 //               replaced after the request has read its session counts as ended.
 'use strict';
@@ -27,6 +27,9 @@ const State = Object.freeze({
   /** The reply to a login or renewal was lost. */
   UNKNOWN: 'unknown',
 });
+
+/** What the request's cookie opened when it was first read. */
+const CookieSession = Object.freeze({ NONE: 'none', ANONYMOUS: 'anonymous', USER: 'user' });
 
 /** @typedef {{id: string, agoMs: number}} Replacement */
 
@@ -65,4 +68,4 @@ function liveState(user, unconfirmedId) {
   return user ? State.LOGGED_IN : State.ANONYMOUS;
 }
 
-module.exports = { JUST_REPLACED_MS, State, isRecent, liveState, notStored };
+module.exports = { CookieSession, JUST_REPLACED_MS, State, isRecent, liveState, notStored };

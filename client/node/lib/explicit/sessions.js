@@ -8,6 +8,7 @@ const core = require('../core/sessions');
 const { updateAll } = require('../core/update-all');
 const { hideFalseUser, userFinder } = require('../core/users');
 const { deviceCheck, refuseDeviceOptions } = require('../device');
+const { isBackgroundRequest } = require('../headers');
 const { text } = require('../link');
 const { Sockets } = require('../sockets/sockets');
 const { facadeOf, sessionOf } = require('./facade');
@@ -22,6 +23,10 @@ const COOKIE_VALUE = /^[\w.~-]{22,256}$/;
 
 /** @param {string | null} [value] */
 const validCookie = (value) => (value && COOKIE_VALUE.test(text(value)) ? value : '');
+
+/** @param {Options} options */
+const isPage = ({ header, socket }) => (
+  typeof header === 'function' && !socket && !isBackgroundRequest(header));
 
 class PublicSessions {
   #core;
@@ -74,6 +79,8 @@ class PublicSessions {
     }
     stored.join(scope);
     stored.hasSocketAccess = socket || isCookieless;
+    stored.isBearer = isBearer;
+    stored.isPage = () => !isBearer && isPage(options);
     this.#prepare(stored, options.form);
     const session = new PublicSession(stored, settings);
     scope.explicit = session;

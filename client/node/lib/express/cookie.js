@@ -69,8 +69,8 @@ function mayNeedAdjusting({ device, res }, args) {
 function unsavedLogin(state) {
   const { core } = state;
   const user = state.currentUser();
-  // By the rule "a replaced id starts no session", a late request gets a new id only by a login.
-  if (core.cookieWasReplaced && !user) return { id: core.id, user };
+  // By the rule "a replaced id starts no session", this request gets a new id only by a login.
+  if (core.isDeniedNewSession && !user) return { id: core.id, user };
   return { id: state.id, user };
 }
 
@@ -131,7 +131,7 @@ function sendEnd(state, { hasSaved }, end) {
   const { core, ids, req, res, site } = state;
   // Suppose that the application writes the headers, another request replaces the id, and this
   // request's save then notices that. The buffered cookie would overwrite the newer one.
-  const isLate = core.id ? core.isStale && core.id === ids.sent : core.cookieWasReplaced;
+  const isLate = core.id ? core.isStale && core.id === ids.sent : core.isDeniedNewSession;
   if (isLate && ids.sent) withdrawCookie(res, ids.sent);
   // express-session's own save is needed only for an empty session under `saveUninitialized`.
   site.ending = { req, isSaved: hasSaved || !ids.provisional };

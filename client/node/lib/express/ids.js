@@ -59,8 +59,8 @@ class Ids {
   }
 
   /**
-   * Whether the next id can no longer change. A late request gets a cookie only by logging in, so
-   * its anonymous id is never decided.
+   * Whether the next id can no longer change. A late request's anonymous id is never decided, so
+   * that its login can still join a duplicate.
    * @param {Session} core
    */
   isDecided(core) {

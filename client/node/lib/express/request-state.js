@@ -3,7 +3,7 @@
 'use strict';
 const { promisify } = require('node:util');
 const { enterScope, scopeOf } = require('../core/scope');
-const { isEventStream, noCookie } = require('../headers');
+const { isBackgroundRequest, isEventStream, noCookie } = require('../headers');
 const { hasCode } = require('../link');
 const { hasChanges, isEmpty, snapshot } = require('./data');
 const { Ids } = require('./ids');
@@ -52,8 +52,10 @@ class RequestState {
 
   /** Switches the request to a newly loaded session. @param {Session} core @param {Data} data */
   load(core, data) {
-    const { cookieIds, graceUntil, hasSocketAccess, outdatedId, refusedId } = this.core;
-    Object.assign(core, { cookieIds, graceUntil, hasSocketAccess, outdatedId });
+    const { cookieIds, cookieSession, hasLoginMarker } = this.core;
+    Object.assign(core, { cookieIds, cookieSession, hasLoginMarker });
+    const { graceUntil, hasSocketAccess, outdatedId, refusedId } = this.core;
+    Object.assign(core, { graceUntil, hasSocketAccess, outdatedId });
     core.join(this.scope);
     if (core.id === this.core.id) core.refusedId = refusedId;
     else this.ids.forget();
@@ -76,6 +78,8 @@ class RequestState {
   /** Finishes opening the session, once it is known whether the request belongs to a socket. */
   #settleKind() {
     const { core, req } = this;
+    core.isBearer = Boolean(req.isBearer);
+    core.isPage = () => this.#isPage();
     const keepsCookie = core.replaced || this.device?.isGuest;
     // A long poll must not set the cookie: the browser may get a newer one before the poll ends.
     if (isPoll(req) || (this.isSocket && keepsCookie)) {
@@ -85,6 +89,12 @@ class RequestState {
     } else if (core.replaced && !isEventStream(req.method, req.headers?.accept)) {
       this.#enqueue(() => core.reportReuse()).catch(() => {});
     }
+  }
+
+  #isPage() {
+    const { req } = this;
+    if (this.isSocket || req.isBearer || !req.headers) return false;
+    return !isBackgroundRequest((name) => req.headers[name]);
   }
 
   /** Gives the request an empty session object. The old one keeps its id, and cannot be saved. */

@@ -3,6 +3,7 @@
 const expressSession = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
 const { addOlderNames } = require('../compat/older-names');
+const { checkLoginMarker } = require('../core/login-marker');
 const { beginLogin, currentScope, runningScope, scopeOf } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
 const { updateAll } = require('../core/update-all');
@@ -179,7 +180,9 @@ class CloakroomStore extends expressSession.Store {
     const reading = this.#open(sid, purpose, opening).then((core) => {
       if (core.id) return setCore(withExpiry(core.data), core);
       if (opening || !core.isRefused) notFound = core;
-      return null;
+      if (!core.cookieWasReplaced || purpose === 'socket') return null;
+      // A page may write its headers before it saves, and must know by then if it gets a cookie.
+      return checkLoginMarker(core).then(() => null);
     });
     return answer(reading, callback && ((error, data) => {
       if (error) forgetUnreadId(opening?.req ?? currentScope()?.req, sid);
