@@ -44,8 +44,11 @@ module DuplicateLoginCases
       assert_nil @sent
       assert_equal 8, data[USER]
     end
+  end
 
-    define_method("test_only_a_page_starts_a_session_after_a_login_with_#{name}") do
+  def test_only_a_page_starts_a_session_after_a_login
+    LOGINS.each_value do |form|
+      @cookie = nil
       old = fill_cart
       visit(&form)
       starts = %w[application/json text/html].map do |accept|

@@ -111,7 +111,7 @@ class RememberTest < Minitest::Test
   end
 
   def test_server_error_leaves_the_cookie_valid
-    refusing_secrets("OOM no memory") { assert_raises(Redis::CommandError) { @laptop.restart.in? } }
+    refusing_secrets("LOADING not yet") { assert_raises(Redis::CommandError) { @laptop.restart.in? } }
     assert_predicate @laptop, :in?
   end
 

@@ -25,6 +25,8 @@ require_relative "devise_test"
 require_relative "cable_test"
 require_relative "password_test"
 require_relative "remember_test"
+require_relative "remember_owner_test"
+require_relative "shared_cookie_test"
 
 CASES = [AddressCases, AuthAgeCases, ByIdCases, DataCases, DuplicateLoginCases, FaultCases, GraceCases, IdCases,
          LateCases, LifetimeCases, LoginCases, LogoutCases, MigrationCases, NestingCases, ReadCases, ResponseCases,

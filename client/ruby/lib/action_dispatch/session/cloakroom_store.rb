@@ -68,6 +68,7 @@ module ActionDispatch
       def finish_devise(request)
         warn_of_customizations(request) unless @customizations_checked
         remember_me(request).complete_logout
+        remember_me(request).unlink_deleted_cookies
       end
 
       # Devise knows its models only once the routes are loaded, so the first request checks them.

@@ -22,6 +22,7 @@ module Cloakroom
         @grace = options.fetch(:grace, 30).to_f
         @lifetime = Lifetime.of(options)
         @secret = secret_of(options)
+        @warnings = {}
         @watcher = Watcher.new(client, **options.slice(:check_every, :max_outage))
       end
 
@@ -58,6 +59,13 @@ module Cloakroom
         browser.warn("the preset of namespace #{client.namespace} ends sessions before their cookie (#{seconds} s)")
       rescue Redis::BaseError => e
         browser.warn("a session may end before its cookie: #{e.message}")
+      end
+
+      def warn_once(text, browser)
+        return if @warnings.key?(text)
+
+        @warnings[text] = true
+        browser.warn(text)
       end
 
       private

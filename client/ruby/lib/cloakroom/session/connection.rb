@@ -42,14 +42,18 @@ module Cloakroom
       REVOKED_ADVICE = "If another service or a job has reset the password during this request, " \
                        'call env["cloakroom"].begin_login after it'
       UNAVAILABLE = /\A(?:ERR (?:unknown command|this is not a Cloakroom)|NOPERM)|needs version/
+      REFUSAL = /\A(?:SESSLIMIT|BLOCKED|REVOKED|QUOTA|OOM)\b/
       private_constant :ERRORS, :TRYAGAIN_PAUSES, :RESEND_SECONDS, :RESEND_PAUSE, :TOKEN_BYTES_MIN, :REVOKED_ADVICE,
-                       :UNAVAILABLE
+                       :UNAVAILABLE, :REFUSAL
 
       # The fallbacks for older servers.
       attr_reader :compat
 
       # Whether +error+ says that the server, a node of its cluster or the account lacks the command.
       def self.command_unavailable?(error) = UNAVAILABLE.match?(error.message)
+
+      # Whether +error+ says that the server works, but does not admit this login or has no space for this write.
+      def self.refusal?(error) = REFUSAL.match?(error.message)
 
       def initialize(redis)
         @redis = redis

@@ -181,6 +181,9 @@ module Cloakroom
         clear_scheduled
       end
 
+      # Records that the session of #resume_device is a new login, which the browser's tabs share.
+      def record_shared_login = @storage.record_shared_login
+
       # Stores a LinkMeta value in the committed session. That can lengthen its life, so its scopes are indexed again.
       def store_link(link_meta)
         @storage.store_link(link_meta)

@@ -5,9 +5,9 @@ module Cloakroom
     # The server's commands for the secrets of remember cookies. Each returns nil if the server or the account
     # lacks it. Any other error is raised, so that an outage does not look like an ended secret.
     class Secrets
-      def initialize(client)
+      def initialize(client, namespace = client.namespace)
         @client = client
-        @namespace = client.namespace
+        @namespace = namespace
       end
 
       # Lets the session of +token+ be resumed for +seconds+, and returns its secret. A new secret replaces the previous
@@ -34,6 +34,11 @@ module Cloakroom
 
       # Ends the secret's session, and returns whether it had one.
       def forget(secret) = call("SESSION.FORGET", @namespace, secret) == 1
+
+      # Ends the secret. A session whose id has timed out ends with it, but a running one stays.
+      def end_secret(secret)
+        @client.connection.compat.if_forget_keep_supported { call("SESSION.FORGET", @namespace, secret, "KEEP") }
+      end
 
       private
 

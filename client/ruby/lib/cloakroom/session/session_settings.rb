@@ -35,15 +35,16 @@ module Cloakroom
 
       def meta_changed? = @unsaved_meta.any?
 
-      # Marks all private metadata as unsaved.
-      def resend_meta
-        @unsaved_meta = @private_meta.dup
+      # Makes the next commit write, even if nothing has changed. The LinkMeta is not sent, because another tab may
+      # replace it meanwhile.
+      def force_write
+        self[ScopeIndex::META_KEY] = self[ScopeIndex::META_KEY]
       end
 
       # Prepares the metadata for a new session, to which no remember cookie is linked yet.
       def prepare_new_session
         @private_meta = @private_meta.except(LinkMeta::KEY)
-        resend_meta
+        @unsaved_meta = @private_meta.dup
       end
 
       # Continues with the private metadata of another session, and keeps this request's changes.

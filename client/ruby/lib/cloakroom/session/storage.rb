@@ -104,7 +104,7 @@ module Cloakroom
         adopt_login(result, login)
       end
 
-      # Continues with a session that a remember cookie has resumed.
+      # Continues with a session that a remember cookie has resumed or begun.
       #
       # Tabs that resume a device together get the same id. So this request must not end the session if it fails, and
       # its commit always writes, in order to notice if another tab has replaced the id meanwhile.
@@ -118,9 +118,12 @@ module Cloakroom
         switch_to(found)
         @delivery.mark_delivered(found)
         request_cookie.use_resumed_id(found.token)
-        settings.resend_meta
+        settings.force_write
         settings.fit_lifetime(found) unless found.id_unusable?
       end
+
+      # Treats the session of #resume_device as a login, so that the previous session leaves a Placeholder.
+      def record_shared_login = @delivery.record_login(LoginWriter::Result.new(record: record, outcome: :joined))
 
       def store_link(link_meta)
         Invariant.check(record.user, "only a user's session has linked cookies")

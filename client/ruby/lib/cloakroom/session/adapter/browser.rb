@@ -29,6 +29,8 @@ module Cloakroom
 
       def cookie = request.cookies[@store.key]
 
+      def cookie_name = @store.key
+
       # What duplicate logins have in common, beside the cookie id and the user.
       def form = [request.request_method, request.path]
 

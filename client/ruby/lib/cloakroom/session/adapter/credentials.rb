@@ -45,6 +45,8 @@ module Cloakroom
 
       def own_revocation?(user) = @own_revocations.include?(user)
 
+      def any_own_revocation? = @own_revocations.any?
+
       # The time for Login#began, or nil if no revocation applies. +cookie_time+ is when a remember cookie was issued.
       def began(user, cookie_time = nil)
         return if own_revocation?(user)

@@ -81,6 +81,14 @@ module Cloakroom
         login_made?(data) && (@users.names(data) - carried_users(data)).any?
       end
 
+      # Whether the request has given a user's key another value. Devise's has the password's salt.
+      def user_key_changed?(data = @contents.data) = edits.assigned(data).any? { |key| edits.changed?(key, data) }
+
+      # Whether the request has logged one of the session's own users out everywhere.
+      def own_user_revoked?
+        credentials.any_own_revocation? && @users.names(data).any? { |user| credentials.own_revocation?(user) }
+      end
+
       # Schedules the login or renewal that +data+ implies, and returns the resulting owner. Writes nothing.
       def schedule(data = @contents.data)
         names = @users.names(data)

@@ -1,9 +1,13 @@
 # frozen_string_literal: true
 
 require_relative "devise/cookie_links"
+require_relative "devise/cookie_logins"
 require_relative "devise/hooks"
+require_relative "devise/link_ids"
 require_relative "devise/remember_cookie"
 require_relative "devise/remembered_devices"
+require_relative "devise/shared_cookies"
+require_relative "devise/tab_session"
 
 module Cloakroom
   module Session
@@ -13,17 +17,26 @@ module Cloakroom
     # a remember cookie takes three steps:
     #
     # 1. Devise validates the cookie, and asks #accept_cookie?, which checks that the cookie's device still exists.
-    # 2. Warden stores the user in the session object. #user_stored_by_cookie then resumes the device, or schedules an
-    #    automatic login to a new session.
+    # 2. Warden stores the user in the session object. #user_stored_by_cookie then lets CookieLogins resume the device,
+    #    or log in to a new session. If the server refuses that, the request goes on anonymously, and the cookie stays.
     # 3. CookieLinks#commit saves the session, and links the response's cookies to it.
     class RememberMe
       KEY = "cloakroom.remember_me"
 
       # A cookie that may log in.
-      #   user          the store's name for the cookie's user, or nil if the option +user+ does not find one
+      #   resource      the record of the cookie's user
+      #   user          the store's name for that user, or nil if the option +user+ does not find one
       #   device        the RememberedDevices::Device of a linked cookie, or nil
+      #   is_shared     whether the cookie is one of the SharedCookies
       #   renew_before  the session option +renew+ from before Warden set it for this login
-      AcceptedCookie = Struct.new(:cookie, :user, :device, :renew_before)
+      AcceptedCookie = Struct.new(:cookie, :resource, :user, :device, :is_shared, :renew_before, keyword_init: true) do
+        def inspect = "#<AcceptedCookie #{user}>"
+
+        # Whether a new session would take the place of one that the user has.
+        def replaces_device? = !is_shared && device&.user == user
+
+        def inactive? = resource.respond_to?(:active_for_authentication?) && !resource.active_for_authentication?
+      end
 
       attr_reader :links
 
@@ -31,7 +44,8 @@ module Cloakroom
         @state = state
         @request = state.browser.request
         @devices = RememberedDevices.new(state.client)
-        @links = CookieLinks.new(state, @devices)
+        @shared_cookies = SharedCookies.new(state)
+        @links = CookieLinks.new(state, @devices, @shared_cookies)
         @accepted = {} # An AcceptedCookie by scope.
       end
 
@@ -42,12 +56,21 @@ module Cloakroom
 
       # The user and handle of the device whose cookie has authenticated this request, or nil.
       def device
-        device = @accepted.values.filter_map(&:device).last
+        device = @accepted.values.filter_map(&:device).select(&:user).last
         [device.user, device.handle] if device
       end
 
-      # The link of the cookie that has logged this scope in, or nil.
-      def accepted_link(scope) = @accepted[scope]&.cookie&.link
+      # Returns the value for a cookie that Devise is about to set with the options +values+. If the scope's cookie has
+      # logged this request in, the new one has the same link.
+      def issue_cookie(scope, values)
+        links.record_issued(scope, values[:expires])
+        accepted = @accepted[scope]
+        return values[:value] if accepted.nil? || accepted.is_shared || accepted.cookie.link.nil?
+
+        cookie = RememberCookie.new(@request.cookie_jar, accepted.cookie.mapping, values[:value])
+        cookie.expires = values[:expires]
+        cookie.value_with(accepted.cookie.link)
+      end
 
       # Whether the scope's cookie, which Devise has validated for +resource+, may log in. Deletes one that has ended.
       def accept_cookie?(mapping, resource)
@@ -55,14 +78,18 @@ module Cloakroom
         return true unless cookie # The application has its own cookie format, which the store leaves to Devise.
         return false if logged_out?
 
-        user = DeviseHooks.user_name(@state.users, mapping, resource)
-        device = @devices.find(cookie.link, user) if cookie.link
-        if ended?(cookie, user, device)
-          delete_ended(cookie)
+        candidate = look_up(cookie, resource)
+        if ended?(candidate)
+          links.delete_ended(cookie)
           return false
         end
-        accept(cookie, user, device)
+        accept(candidate)
         true
+      rescue Redis::CommandError => e
+        raise unless Connection.refusal?(e)
+
+        record_refusal(e)
+        false
       end
 
       # Handles a user whom Warden has just stored in the session object, after Devise's "remember me" strategy.
@@ -71,11 +98,13 @@ module Cloakroom
         return user_stored(scope) unless accepted
         return unless can_store_login?
 
-        undo_warden_login(accepted)
-        case classify_cookie_login(accepted)
-        when :resume_device then log_in_by_resuming(accepted)
-        when :automatic_login then schedule_automatic_login(accepted)
-        when :this_request_only then authenticate_without_session(accepted)
+        begin
+          cookie_logins.log_in(accepted)
+        rescue Redis::CommandError => e
+          raise unless Connection.refusal?(e)
+
+          record_refusal(e)
+          withdraw_login(accepted.cookie)
         end
       end
 
@@ -85,11 +114,11 @@ module Cloakroom
         return unless can_store_login?
         return if core.user || core.cookie_was_replaced?
 
-        link = links.sent_link(scope)
+        cookie = links.sent_cookie(scope)
+        link = cookie&.link
         return unless link&.secret && @state.users.names(contents.data) == [link.owner]
 
-        device = @devices.find(link)
-        resume_device(device, link.id) if resumable?(device, link.owner)
+        cookie_logins.continue_device(link) unless @shared_cookies.shared?(cookie)
       end
 
       # Handles a logout of all scopes. No cookie may log in again during this request.
@@ -129,11 +158,24 @@ module Cloakroom
         end
       end
 
+      # Ends the secrets of the cookies that Devise has rejected, or that the application has deleted. Their device
+      # would otherwise stay in its user's list, although it cannot come back.
+      def unlink_deleted_cookies
+        return unless any_cookie_deleted?
+
+        kept, deleted = links.sent_cookies.select(&:link).partition(&:in_jar?)
+        deleted.each { |cookie| unlink_deleted(cookie, kept) }
+      end
+
       private
 
       def core = @state.core
 
       def contents = @state.contents
+
+      def warden = @request.get_header("warden")
+
+      def cookie_logins = CookieLogins.new(@state, @devices, links)
 
       def logged_out? = @all_scopes_logged_out || @state.logins.owner_logged_out?
 
@@ -142,25 +184,52 @@ module Cloakroom
         controller.is_a?(::Devise::SessionsController) && controller.action_name == "destroy"
       end
 
+      def any_cookie_deleted?
+        @request.have_cookie_jar? && @request.cookies.any? { |name, _| !@request.cookie_jar.key?(name) }
+      end
+
+      # The secret stays if one of the +kept+ cookies, which are those of other scopes, can still log in with it.
+      def unlink_deleted(cookie, kept)
+        if links.own_link?(cookie.link)
+          links.record_deleted(cookie.scope)
+          contents.data # Rack commits only a session that is loaded.
+        end
+        is_needed = kept.any? { |other| other.link.secret == cookie.link.secret && other.valid? }
+        @devices.end_secret(cookie.link) unless is_needed
+      rescue Redis::BaseError => e
+        @state.browser.warn("the device of a deleted remember cookie stays: #{e.message}")
+      end
+
+      # Returns the AcceptedCookie that +cookie+ would be.
+      def look_up(cookie, resource)
+        user = DeviseHooks.user_name(@state.users, cookie.mapping, resource)
+        found = AcceptedCookie.new(cookie: cookie, resource: resource, user: user)
+        found.is_shared = @shared_cookies.shared?(cookie)
+        return found unless cookie.link
+
+        found.device = found.is_shared ? @devices.find_shared(cookie.link) : @devices.find(cookie.link, user)
+        found
+      end
+
       # A linked cookie ends with its device. If that device is its user's own, nothing else needs checking, because a
       # revocation would have ended it. For an unlinked cookie, or a device of another scope's user, the server is
       # asked.
-      def ended?(cookie, user, device)
-        return true if cookie.link && device.nil?
-        return false if user.nil? || user == device&.user
+      def ended?(candidate)
+        cookie = candidate.cookie
+        return true if cookie.expired?
+        return true if cookie.link && candidate.device.nil?
+        return false if candidate.user.nil? || candidate.user == candidate.device&.user
 
-        @devices.revoked?(user, cookie)
+        @devices.revoked?(candidate.user, cookie)
       end
 
-      # Another request logs the browser in, and gives it a new session id and a new remember cookie. This request still
-      # has the old ones. If its response deleted the remember cookie, the browser would lose the new one.
-      def delete_ended(cookie)
-        cookie.delete unless core.cookie_was_replaced? || core.record.superseded?
-      end
-
-      def accept(cookie, user, device)
-        log_in_owner_first(cookie, device.user) if device&.secret && device.user != user
-        @accepted[cookie.scope] = AcceptedCookie.new(cookie, user, device, contents.options[:renew])
+      def accept(accepted)
+        cookie = accepted.cookie
+        device = accepted.device
+        log_in_owner_first(cookie, device.user) if device&.secret && device.user != accepted.user
+        links.record_live_link(cookie.link_id) if device
+        accepted.renew_before = contents.options[:renew]
+        @accepted[cookie.scope] = accepted
       end
 
       # Only the cookie of a device's owner can resume it. So if the browser has that cookie too, it logs in before the
@@ -170,84 +239,37 @@ module Cloakroom
 
         siblings = links.sent_cookies.select { |other| other.scope != cookie.scope && other.link_id == cookie.link_id }
         owner_cookie = siblings.find { |other| @state.users.names(other.as_session) == [owner] }
-        @request.get_header("warden").authenticate(:rememberable, scope: owner_cookie.scope) if owner_cookie
+        return unless owner_cookie
+
+        warden.authenticate(:rememberable, scope: owner_cookie.scope)
+        raise @refusal if @refusal # The device must wait until its owner's cookie can resume it.
       end
 
-      # Warden has assigned the user's key and set +renew+, which Logins would take for a password login. This leaves
-      # the user in the session object, but as if she had been there from the start.
-      def undo_warden_login(accepted)
-        key = accepted.cookie.session_key
-        @state.logins.edits.add_to_baseline(key, contents.session[key])
-        contents.options[:renew] = accepted.renew_before
+      def record_refusal(error)
+        @refusal = error
+        links.record_left_anonymous
+        @state.browser.warn("a login by a remember cookie was refused: #{error.message}")
       end
 
-      # Decides how an accepted cookie logs in:
-      #   :resume_device      the cookie's secret gives its device a new session id
-      #   :automatic_login    the user joins the request's session, or gets a new one that replaces the cookie's device
-      #   :this_request_only  nothing is stored, by the rule "a replaced id starts no session"
-      def classify_cookie_login(accepted)
-        return :automatic_login if core.user || accepted.user.nil?
-        return :this_request_only if core.cookie_was_replaced?
-
-        resumable?(accepted.device, accepted.user) ? :resume_device : :automatic_login
-      end
-
-      def resumable?(device, user) = device&.secret && device.user == user
-
-      def log_in_by_resuming(accepted)
-        is_resumed = resume_device(accepted.device, accepted.cookie.link_id)
-        if is_resumed
-          @state.save
-        else
-          # The device has ended since #accept_cookie? found it.
-          authenticate_without_session(accepted)
-        end
-      end
-
-      # Continues with the device's session, and moves the request's anonymous data into it. Returns false if the device
-      # has ended.
-      def resume_device(device, link_id)
-        Invariant.check(device.secret, "only a device with a secret is resumed")
-        record = @devices.resume(device, @state.lifetime.nonzero?, @state.browser.address)
-        return false unless record
-
-        core.resume_device(record)
-        contents.restore(@state.users.strip(core.data).merge(contents.data))
-        links.record_own_link(link_id)
-        true
-      end
-
-      # Gives the request a session of the user that counts as replaced. So the request has its user, but its saves are
-      # dropped and it sets no cookie, unless it goes on to check a credential.
-      def authenticate_without_session(accepted)
-        record = Record.new(@state.client, Ids.generate, accepted.user)
-        record.mark_replaced(accepted.device&.handle)
-        core.resume_device(record)
-        links.record_own_link(accepted.cookie.link_id)
-      end
-
-      def schedule_automatic_login(accepted)
-        login = Logins::AutomaticLogin.new(user: accepted.user, issued: revocations_count_from(accepted),
-                                           replaces_device: accepted.device&.user == accepted.user)
-        @state.logins.record_automatic_login(login)
-        links.record_automatic_login(accepted.cookie, accepted.user)
-      end
-
-      # A revocation after the cookie's issue refuses its login. But "log out other devices" is a revocation too, and
-      # may have kept this very device. If so, this returns nil, and only revocations during this request count.
-      def revocations_count_from(accepted)
-        cookie = accepted.cookie
-        return cookie.issued unless accepted.device && accepted.user && !core.user
-
-        was_kept = @devices.revoked?(accepted.user, cookie)
-        was_kept ? nil : cookie.issued
+      # Makes the request anonymous again, and leaves the browser the cookie with which it arrived.
+      def withdraw_login(cookie)
+        @accepted.delete(cookie.scope)
+        contents.restore(contents.data.except(cookie.session_key))
+        contents.forget_users
+        warden.winning_strategy.withdraw_success
+        links.cancel_issued(cookie)
       end
 
       # Ends the devices to which +cookies+ are linked, except for the request's own, which its logout reaches anyway.
-      # There are others if the session id has timed out, for example.
+      # There are others if the session id has timed out, for example. A shared cookie leaves another host's session.
       def end_other_devices_of(cookies)
-        cookies.filter_map(&:link).uniq.each do |link|
-          @devices.end_device(link) unless links.own_link?(link)
+        links.record_left_anonymous if cookies.any?
+        cookies.select(&:link).uniq(&:link).each do |cookie|
+          next if links.own_link?(cookie.link)
+          next @devices.end_secret(cookie.link) if @shared_cookies.shared?(cookie)
+
+          outcome = @devices.end_device(cookie.link)
+          links.record_live_link(cookie.link_id) if outcome == :ended
         end
       end
     end

@@ -21,7 +21,7 @@ module Cloakroom
 
       attr_reader :logins, :changes, :contents, :browser, :response
 
-      def_delegators :@config, :client, :users, :watcher, :lifetime
+      def_delegators :@config, :client, :users, :codec, :watcher, :lifetime
 
       def initialize(config, browser, core = nil)
         @lock = Monitor.new
@@ -38,6 +38,16 @@ module Cloakroom
       def inspect = "#<#{self.class} #{@stage}>"
 
       def synchronize(&block) = @lock.synchronize(&block)
+
+      def warn_once(text) = @config.warn_once(text, browser)
+
+      # The settings of a session that this browser begins.
+      def default_settings = SessionSettings.new(@config, browser)
+
+      # Lets #close run the block, whether or not the request has succeeded.
+      def on_close(&block)
+        @on_close = block
+      end
 
       # Returns the Core. The first call reads the session.
       def core
@@ -193,10 +203,11 @@ module Cloakroom
       # Ends the request. Unless the commit has succeeded, this undoes a login whose cookie will never be sent.
       def close
         synchronize do
-          next if @stage == :sent
-
-          @stage = :failed
-          @core&.close
+          unless @stage == :sent
+            @stage = :failed
+            @core&.close
+          end
+          @on_close&.call
         end
       end
 

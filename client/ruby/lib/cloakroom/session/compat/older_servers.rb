@@ -5,7 +5,7 @@ require_relative "feature"
 module Cloakroom
   module Session
     module Compat
-      # The fallbacks of one Connection for servers before version 0.6.0. In each method, the block sends the command as
+      # The fallbacks of one Connection for servers before version 0.7.0. In each method, the block sends the command as
       # a current server takes it.
       class OlderServers
         def initialize(connection)
@@ -63,6 +63,16 @@ module Cloakroom
 
             yield args + ["SEEN", version.to_s]
           end
+        end
+
+        # Servers before 0.7.0 lack KEEP for SESSION.FORGET, and a cluster rejects it until all nodes have it. The
+        # device then stays until its secret expires.
+        def if_forget_keep_supported
+          yield
+        rescue Redis::CommandError => e
+          raise unless e.message.match?(/\AERR (?:wrong number of arguments|.*on all nodes)/)
+
+          nil
         end
 
         # Runs a command that needs SEEN. Returns nil on a server before 0.6.0.

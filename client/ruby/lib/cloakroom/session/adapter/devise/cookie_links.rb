@@ -8,13 +8,14 @@ module Cloakroom
     # While the application runs, the +record_+ methods only collect what has happened to the cookies. #commit then
     # saves the session and acts on it.
     class CookieLinks
-      def initialize(state, devices)
+      def initialize(state, devices, shared_cookies)
         @state = state
         @devices = devices
+        @shared_cookies = shared_cookies
         @request = state.browser.request
         @own_link_ids = []     # The link ids of the devices that this request has resumed or logged in to.
         @automatic_logins = {} # The cookies that have logged in without resuming a device, each with its user.
-        @issued_scopes = []    # The scopes whose cookie Devise has written in this request.
+        @issued = {}           # The expiry of each cookie that Devise has written in this request, by scope.
       end
 
       # The cookies with which the request arrived.
@@ -22,8 +23,7 @@ module Cloakroom
         @sent_cookies ||= RememberCookie.all(ActionDispatch::Cookies::CookieJar.build(@request, @request.cookies))
       end
 
-      # The link with which the scope's cookie arrived, or nil.
-      def sent_link(scope) = sent_cookies.find { |cookie| cookie.scope == scope }&.link
+      def sent_cookie(scope) = sent_cookies.find { |cookie| cookie.scope == scope }
 
       # Whether +link+ leads to the request's own device.
       def own_link?(link) = [core.loaded_link_id, *@own_link_ids].include?(link.id)
@@ -32,28 +32,49 @@ module Cloakroom
         @own_link_ids << link_id
       end
 
+      # Records that a device existed when the request began, even if the request ends it.
+      def record_live_link(link_id)
+        @live_link_ids = [*@live_link_ids, link_id]
+      end
+
       def record_automatic_login(cookie, user)
         @automatic_logins[cookie] = user
       end
 
       # Records that Devise has written the scope's cookie.
-      def record_issued(scope)
-        @issued_scopes << scope
+      def record_issued(scope, expires)
+        @issued[scope] = expires
       end
 
-      # Records that Devise has deleted the scope's cookie. If it was linked, its copies must end too.
+      # Puts +cookie+ back, if Devise has extended it for a login that was then refused.
+      def cancel_issued(cookie)
+        cookie.write(cookie.link) if @issued.key?(cookie.scope)
+        @issued.delete(cookie.scope)
+      end
+
+      # Records that the scope's cookie was deleted. If it was linked, its copies must end too.
       def record_deleted(scope)
-        @linked_cookie_deleted = true if sent_link(scope)
+        @linked_cookie_deleted = true if sent_cookie(scope)&.link
+      end
+
+      # Records that a remembered browser has logged out, or that its login was refused.
+      def record_left_anonymous
+        @left_anonymous = true
+      end
+
+      # Deletes a cookie whose device has ended, so that later requests need not look it up again.
+      def delete_ended(cookie)
+        cookie.delete unless may_have_newer_cookie?(cookie) || @shared_cookies.may_be_linked_elsewhere?(cookie)
       end
 
       # Saves the session with the block, which returns whether it has done so, and then updates the cookies.
       #
       # If the block raises, no cookie needs discarding. The error also passes through ActionDispatch::Cookies, which
       # then adds none of the request's cookies to the error page.
-      def commit
+      def commit(&block)
         owner = logins.schedule
-        @credential_login = owner && logins.credential_login?
-        is_saved = yield if may_save?
+        @cause = classify_commit if owner
+        is_saved = save(owner, &block) if may_save?
         if is_saved && id_is_current?
           delete_cookies_of_withdrawn_logins if logins.withdrawn?
           update_links if core.user
@@ -72,17 +93,51 @@ module Cloakroom
 
       def id_is_current? = !core.record.superseded? && !core.record.id_unusable?
 
-      # Whether the request that is being committed has logged a user in with a credential, such as a password.
-      def credential_login? = @credential_login
+      def link_ids = LinkIds.new(@state)
+
+      # Returns why the copies of the browser's earlier cookies must end, or nil:
+      #   :credential_login  a user has logged in with a credential, such as a password
+      #   :revocation        a user has ended her other devices, or has changed her password without checking one
+      def classify_commit
+        return :credential_login if logins.credential_login?
+
+        :revocation if logins.own_user_revoked? || (core.new_id? && logins.user_key_changed?)
+      end
+
+      def credential_login? = @cause == :credential_login
+
+      # If the server is full, a remember cookie causes no error page. So a refused automatic login is dropped, and so
+      # are the anonymous data that follow it or a logout, such as Devise's flash message.
+      def save(owner)
+        yield
+      rescue Redis::CommandError => e
+        is_optional = owner ? @automatic_logins.any? && core.new_id? && !logins.login_made? : @left_anonymous
+        raise unless is_optional && Connection.refusal?(e)
+
+        @state.browser.warn("the changes of a request were dropped: #{e.message}")
+        false
+      end
 
       # The cookies that the browser will have after this response.
-      def current_cookies = RememberCookie.all(@request.cookie_jar)
+      def current_cookies
+        cookies = RememberCookie.all(@request.cookie_jar)
+        cookies.each { |cookie| cookie.expires = @issued[cookie.scope] if @issued.key?(cookie.scope) }
+      end
 
       # The cookies that Devise has written in this request, and that have no link yet.
       def new_cookies
-        return [] if @issued_scopes.empty?
+        return [] if @issued.empty?
 
-        current_cookies.select { |cookie| @issued_scopes.include?(cookie.scope) && !cookie.link }
+        current_cookies.select { |cookie| @issued.key?(cookie.scope) && !cookie.link }
+      end
+
+      # Another request logs the browser in, or ends its other devices, and so gives it a new remember cookie. This
+      # request still has the old one. If its response deleted that, the browser would lose the new one.
+      def may_have_newer_cookie?(cookie)
+        return true if core.cookie_was_replaced? || core.record.superseded?
+        return false if @cause || cookie.link.nil? || core.link_id.nil?
+
+        cookie.link_id != core.link_id
       end
 
       # A cookie logs in, the user ends its device from elsewhere, and only then does this request commit. Storing the
@@ -105,10 +160,12 @@ module Cloakroom
       end
 
       # Without a stored session, a new cookie cannot be linked, and no device would ever end it. So it keeps the link
-      # with which its scope's cookie arrived, or else is deleted.
+      # with which its scope's cookie arrived, or else is deleted. A shared cookie needs no link.
       def discard_new_cookies
         new_cookies.each do |cookie|
-          link = sent_link(cookie.scope)
+          next if @shared_cookies.shared?(cookie) && cookie.logged_in?(session)
+
+          link = sent_cookie(cookie.scope)&.link
           if link && cookie.logged_in?(session)
             cookie.write(link)
           else
@@ -128,26 +185,38 @@ module Cloakroom
         @state.browser.warn("a remember cookie is not tied to its device yet: #{e.message}")
       end
 
-      # Returns the cookies that are to log this device in. Deletes those that no longer can, so that later requests
-      # need not look them up again. A late request deletes none, because the browser may have newer ones.
+      # Returns the cookies that are to log this device in, and deals with the others.
       def keep_usable_cookies
         usable = []
         current_cookies.each do |cookie|
           case classify_cookie(cookie)
           when :usable then usable << cookie
-          when :ended then cookie.delete unless core.cookie_was_replaced?
+          when :ended then delete_ended(cookie)
+          when :shared then keep_shared(cookie)
           end
         end
         usable
       end
 
-      # Returns :usable, :ended, or :unrelated for a cookie that has nothing to do with this session.
+      # Returns :usable, :ended, :shared, or :unrelated for a cookie that has nothing to do with this session.
       def classify_cookie(cookie)
+        return :shared if @shared_cookies.shared?(cookie)
         return :unrelated unless cookie.logged_in?(session) || linked_to_this_browser?(cookie)
         return :ended if device_ended?(cookie)
-        return :ended if credential_login? && !survives_login?(cookie)
+        return :ended if @cause && !survives_login?(cookie)
 
         :usable
+      end
+
+      # A shared cookie must outlive the request's own revocation, and the end of its link to the request's own device.
+      def keep_shared(cookie)
+        is_own = cookie.link && own_link?(cookie.link)
+        is_at_risk = logins.own_user_revoked? || (is_own && ends_earlier_cookies?)
+        return unless is_at_risk && cookie.logged_in?(session) && cookie.valid?
+        return unless cookie.link.nil? || is_own || was_live?(cookie)
+
+        cookie.reissue
+        @state.response.mark_private
       end
 
       # Whether the cookie is linked to the request's device, or to one that an automatic login is replacing.
@@ -157,8 +226,14 @@ module Cloakroom
         own_link?(cookie.link) || @automatic_logins.keys.map(&:link_id).include?(cookie.link_id)
       end
 
+      def was_live?(cookie) = @live_link_ids&.include?(cookie.link_id)
+
       def device_ended?(cookie)
         return false if cookie.link.nil? || linked_to_this_browser?(cookie)
+        # The application calls +reset_session+, which ends the cookie's device, and then logs the same user in.
+        return false if credential_login? && was_live?(cookie)
+        # "Log out other devices" is sent twice, and the first request has already replaced this cookie's link.
+        return false if @cause == :revocation && core.link_id == link_ids.after(cookie.link_id)
 
         @devices.find(cookie.link).nil?
       end
@@ -170,18 +245,21 @@ module Cloakroom
       end
 
       # Whether all copies of the earlier cookies must end. The device then gets a new link id and a new secret.
-      def ends_earlier_cookies? = credential_login? || @linked_cookie_deleted
+      def ends_earlier_cookies? = @cause || @linked_cookie_deleted
 
       def needs_relinking?(cookies)
-        return true if ends_earlier_cookies? || @issued_scopes.any?
+        return true if ends_earlier_cookies? || @issued.any?
 
         cookies.any? { |cookie| cookie.link.nil? || cookie.link_id != core.link_id }
       end
 
       # Makes +cookies+ the only ones that log this device in.
       def relink(cookies)
-        unlink_cookie if cookies.empty? || @linked_cookie_deleted
-        link = link_cookie(cookies) if cookies.any?
+        link_id = choose_link_id if cookies.any?
+        # For a few seconds, the server gives one session id the same secret again. After a login, the id is new.
+        needs_new_secret = ends_earlier_cookies? && !credential_login?
+        unlink_cookie if cookies.empty? || needs_new_secret
+        link = link_cookie(cookies, link_id) if cookies.any?
         write_cookies(cookies, link)
         end_devices_of_other_tabs(link) if link && @automatic_logins.any?
         end_previous_devices(link, cookies)
@@ -192,7 +270,7 @@ module Cloakroom
       def write_cookies(cookies, link)
         changed = cookies.reject { |cookie| cookie.link == link }
         changed.each { |cookie| cookie.write(link) }
-        @state.response.mark_private if changed.any? || @issued_scopes.any?
+        @state.response.mark_private if changed.any? || @issued.any?
       end
 
       # Ends the device's secret, and with it all cookies that are linked to the device.
@@ -205,37 +283,26 @@ module Cloakroom
 
       # Gives the session a secret and a link id for as long as +cookies+ last, and returns the Link for them. If the
       # link id stays, so does the secret with which the cookies arrived.
-      def link_cookie(cookies)
+      def link_cookie(cookies, link_id)
         Invariant.check(core.user, "cookies are linked only to a user's session")
-        link_id = choose_link_id
         secret = @devices.secrets.remember(core.record.token, cookies.map(&:seconds_left).max, sent_secret(link_id))
         core.store_link(LinkMeta.dump(link_id, cookies.map(&:period).max, secret))
-        RememberCookie::Link.new(core.user, link_id, secret)
+        RememberCookie::Link.new(core.user, link_id, secret, @shared_cookies.site_for(cookies))
       end
 
       def sent_secret(link_id) = sent_cookies.find { |cookie| cookie.link_id == link_id }&.link&.secret
 
       def choose_link_id
-        return new_link_id if ends_earlier_cookies?
+        return link_ids.after(nil) if credential_login?
+        return link_ids.after(core.link_id) if ends_earlier_cookies?
+        return core.link_id if core.link_id
 
-        core.link_id || link_id_of_automatic_login || new_link_id
-      end
-
-      # Tabs that log in with the same cookie choose the same link id, even if that cookie is not linked yet.
-      def link_id_of_automatic_login
         cookie = @automatic_logins.keys.first
-        cookie && (cookie.link_id || cookie.fingerprint)
+        cookie ? link_ids.for_automatic_login(cookie) : link_ids.after(nil)
       end
 
-      # Duplicate logins have the same session id, and so choose the same link id. When a cookie is deleted, the session
-      # id may stay, so the previous link id is mixed in to get a different one.
-      def new_link_id
-        previous = core.loaded_link_id if @linked_cookie_deleted
-        Digest::SHA256.hexdigest("mark #{core.record.token} #{previous}")[0, 32]
-      end
-
-      # A browser restores several tabs, and each logs in with the same cookie, which cannot resume a device. Each tab
-      # stores a session with the same link id. Only the most recently used one stays, so the browser is one device.
+      # A browser restores several tabs, and each logs in with the same cookie, which cannot resume a device. Tabs that
+      # share no TabSession store sessions with the same link id. Only the most recently used one stays.
       def end_devices_of_other_tabs(link) = @devices.end_by_link_id(link.owner, link.id, keep: 1)
 
       # Ends the devices to which the browser's cookies were linked before. +link+ is their new link, or nil.
@@ -243,12 +310,16 @@ module Cloakroom
         cookies += cookies_replaced_by_login if credential_login?
         previous_links = (cookies + @automatic_logins.keys).filter_map(&:link).uniq
         previous_links.each do |previous|
-          @devices.end_device(previous) unless own_link?(previous) || previous.same_device?(link)
+          next if own_link?(previous) || previous.same_device?(link)
+
+          @devices.end_device(previous)
         end
       end
 
       # The cookies with which the request arrived, and whose scope has a user now.
-      def cookies_replaced_by_login = sent_cookies.select { |cookie| session[cookie.session_key] }
+      def cookies_replaced_by_login
+        sent_cookies.select { |cookie| session[cookie.session_key] && !@shared_cookies.shared?(cookie) }
+      end
     end
   end
 end

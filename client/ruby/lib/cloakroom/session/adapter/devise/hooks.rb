@@ -49,6 +49,13 @@ module Cloakroom
           super && remember_me.can_store_login?
         end
 
+        # Takes back the strategy's success, as if the request had no cookie. Warden has no public call for this.
+        def withdraw_success
+          @result = nil
+          @user = nil
+          @halted = false
+        end
+
         private
 
         def validate(resource)
@@ -77,10 +84,7 @@ module Cloakroom
           remember_me = request.env[RememberMe::KEY]
           return values unless remember_me
 
-          scope = ::Devise::Mapping.find_scope!(resource)
-          remember_me.links.record_issued(scope)
-          link = remember_me.accepted_link(scope)
-          link ? values.merge(value: values[:value] + link.elements) : values
+          values.merge(value: remember_me.issue_cookie(::Devise::Mapping.find_scope!(resource), values))
         end
       end
 

@@ -4,19 +4,19 @@ module Cloakroom
   module Session
     # The remember cookie of one Devise scope. Its signed value is an array, of which Devise reads three elements:
     #
-    #   [record's key, token, time of issue, [owner, link id], secret]
+    #   [record's key, token, time of issue, [owner, link id], secret, details]
     #
-    # The last two are its Link. A cookie without them is unlinked, like one that Devise has written for another store.
+    # The next two are its Link. A cookie without them is unlinked, like one that Devise has written for another store.
+    # Most cookies have no details. These are a Hash with the Link's "site", and with "expires" if the cookie does not
+    # last for +remember_for+. That is a Unix time, or nil if the cookie ends with the browser.
     class RememberCookie
       # What links a cookie to its device.
       #   owner   the user who owns the device's session, and who may be that of another scope
       #   id      the link id, which the session also has in its LinkMeta
       #   secret  the server's secret, which resumes the device; nil from servers and workers before version 0.6.0
-      Link = Struct.new(:owner, :id, :secret) do
+      #   site    the namespace and the session cookie's name, if other hosts get the cookie too; see SharedCookies
+      Link = Struct.new(:owner, :id, :secret, :site) do
         def inspect = "#<Link #{owner}>"
-
-        # The elements that it adds to the cookie's value.
-        def elements = [[owner, id], *secret]
 
         def same_device?(other) = !other.nil? && owner == other.owner && id == other.id
       end
@@ -32,10 +32,19 @@ module Cloakroom
       def self.read(jar, mapping)
         value = verified(jar, name_for(mapping))
         case value
-        in [_, _, _] | [_, _, _, nil] then new(jar, mapping, value)
-        in [_, _, _, [String, String], *] then new(jar, mapping, value, Link.new(*value[3], value[4]))
+        in [_, _, _] | [_, _, _, nil] | [_, _, _, nil, nil, Hash] | [_, _, _, [String, String], *]
+          new(jar, mapping, value)
         else nil
         end
+      end
+
+      # The domain that Rails gives a cookie with these options in this request, or nil if only this host gets it.
+      def self.domain_of(jar, options)
+        return unless options[:domain]
+
+        resolved = options.slice(:domain, :tld_length)
+        jar.send(:handle_options, resolved)
+        resolved[:domain].presence&.downcase&.delete_prefix(".")
       end
 
       # Reads from a copy of the jar. Rails rewrites a cookie that is signed with a previous key when it is read, and
@@ -49,12 +58,14 @@ module Cloakroom
       private_class_method :verified
 
       attr_reader :mapping, :link
+      attr_writer :expires
 
-      def initialize(jar, mapping, value, link = nil)
+      def initialize(jar, mapping, value)
         @jar = jar
         @mapping = mapping
         @value = value.first(3) # Devise's elements.
-        @link = link
+        @details = value[5].is_a?(Hash) ? value[5] : {}
+        @link = Link.new(*value[3], value[4], @details["site"]) if value[3]
       end
 
       def inspect = "#<#{self.class} #{scope}>"
@@ -79,20 +90,68 @@ module Cloakroom
       # For how many seconds after its issue Devise accepts the cookie.
       def period = mapping.to.remember_for.to_i.clamp(1, Lifetime::LONGEST)
 
-      def seconds_left = (issued + period - Time.now).ceil.clamp(1, period)
+      # When the browser drops the cookie, or nil if it does so when it closes.
+      def expires
+        @expires = find_expiry unless defined?(@expires)
+        @expires
+      end
+
+      # Whether the date in the cookie's details has passed. After #reissue, Devise would accept it for longer.
+      def expired? = !@details["expires"].nil? && @details["expires"] < Time.now.to_i
+
+      def seconds_left = ([issued + period, expires].compact.min - Time.now).ceil.clamp(1, period)
+
+      def domain = RememberCookie.domain_of(@jar, options)
 
       # Identifies an unlinked cookie, so that all tabs that log in with it choose the same link id.
       def fingerprint = Digest::SHA256.hexdigest([scope, *@value].to_json)[0, 32]
 
-      # Sets the cookie with +link+. Its expiry stays the same.
+      # Sets the cookie with +link+, or unlinked for nil. Its expiry stays the same.
       def write(link)
-        @jar.signed[RememberCookie.name_for(mapping)] =
-          options.merge(value: @value + link.elements, expires: issued + mapping.to.remember_for)
+        @jar.signed[RememberCookie.name_for(mapping)] = options.merge(value: value_with(link), expires: expires)
       end
+
+      # Sets the cookie unlinked, and as if it were issued after the revocations so far. Its expiry stays the same.
+      def reissue
+        after_revocations = Time.now.to_f + 0.001
+        copy = RememberCookie.new(@jar, mapping, [*@value.first(2), after_revocations.to_s])
+        copy.expires = expires
+        copy.write(nil)
+      end
+
+      # The value of the cookie with +link+.
+      def value_with(link)
+        details = {}
+        details["site"] = link.site if link&.site
+        details["expires"] = expires&.to_i unless usual_expiry?
+        added = [link && [link.owner, link.id], link&.secret, details.presence]
+        @value + added.reverse.drop_while(&:nil?).reverse
+      end
+
+      def in_jar? = @jar.request.cookie_jar.key?(RememberCookie.name_for(mapping))
 
       def delete = @jar.delete(RememberCookie.name_for(mapping), options)
 
       private
+
+      def usual_expiry = issued + mapping.to.remember_for
+
+      def usual_expiry? = !expires.nil? && (expires.to_f - usual_expiry.to_f).abs < 2
+
+      def find_expiry
+        return @details["expires"]&.then { |seconds| Time.at(seconds) } if @details.key?("expires")
+
+        has_stock_expiry = mapping.to.instance_method(:remember_expires_at).owner == ::Devise::Models::Rememberable
+        link || has_stock_expiry ? usual_expiry : expiry_by_model
+      end
+
+      # A browser does not send a cookie's expiry. So the model's lifetime is counted from the cookie's issue.
+      def expiry_by_model
+        record = mapping.to.serialize_from_cookie(*@value)
+        return usual_expiry unless record
+
+        record.remember_expires_at&.then { |time| issued + (time.to_f - Time.now.to_f) }
+      end
 
       def options
         { httponly: true, **::Devise::Controllers::Rememberable.cookie_values, **mapping.to.rememberable_options }

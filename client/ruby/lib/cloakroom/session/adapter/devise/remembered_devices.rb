@@ -28,6 +28,21 @@ module Cloakroom
         find_by_link_id([link.owner, *user].uniq, link.id)
       end
 
+      # Like #find for a link of a shared cookie, whose Device is never resumed. One in another namespace has no user.
+      def find_shared(link)
+        return find(link) unless link.secret
+
+        user, handle = secrets_of(link).peek(link.secret)
+        return unless user
+
+        namespace_of(link) == @client.namespace.to_s ? Device.new(user, handle) : Device.new
+      end
+
+      # Ends the link's secret, and with it a device whose session has timed out.
+      def end_secret(link)
+        secrets_of(link).end_secret(link.secret) if link.secret
+      end
+
       # Gives the device's session a new id, and returns its Record. Returns nil if the device has ended.
       #   idle     the session's idle timeout, or nil for the policy's
       #   address  the client's address, or nil
@@ -39,16 +54,19 @@ module Cloakroom
         read_resumed(device, token) if token
       end
 
-      # Logs the device of a link out.
+      # Logs the device of a link out. Returns :ended, or :none if there was none.
       def end_device(link)
         has_ended = @secrets.forget(link.secret) if link.secret
-        end_by_link_id(link.owner, link.id) unless has_ended
+        return :ended if has_ended
+
+        count = end_by_link_id(link.owner, link.id)
+        count.positive? ? :ended : :none
       end
 
-      # Ends the sessions with this link id, except for the +keep+ most recently used ones.
+      # Ends the sessions with this link id, except for the +keep+ most recently used ones. Returns how many.
       def end_by_link_id(owner, link_id, keep: 0)
         handles = handles_with_link_id(owner, link_id).drop(keep)
-        @client.log_out_handles(owner, handles) if handles.any?
+        handles.empty? ? 0 : @client.log_out_handles(owner, handles)
       end
 
       # Whether the user is blocked, or was revoked after the cookie was issued. This takes a trial login, because the
@@ -62,6 +80,10 @@ module Cloakroom
       end
 
       private
+
+      def namespace_of(link) = link.site&.first || @client.namespace.to_s
+
+      def secrets_of(link) = Secrets.new(@client, namespace_of(link))
 
       def find_by_secret(secret)
         user, handle = @secrets.peek(secret)

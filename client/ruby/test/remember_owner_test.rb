@@ -1,0 +1,153 @@
+# frozen_string_literal: true
+
+require_relative "devise_steps"
+
+# Tests that the store keeps whom Devise keeps, for as long, and that it keeps no device or copy beyond that.
+class RememberOwnerTest < Minitest::Test
+  include DeviseSteps
+
+  COOKIE = "remember_user_token"
+  END_OTHERS = proc { |cloakroom| current_user && cloakroom.end_other_devices }
+
+  def expiry(browser)
+    lines = Array(browser.response.headers["Set-Cookie"]).join("\n")
+    Time.parse(lines[/#{COOKIE}=.*?expires=([^;]*)/, 1])
+  end
+
+  def without_memory
+    @client.call("CONFIG", "SET", "maxmemory", 1)
+    yield
+  ensure
+    @client.call("CONFIG", "SET", "maxmemory", 0)
+  end
+
+  def lasting_a_day
+    User.define_method(:remember_expires_at) { 1.day.from_now }
+    yield
+  ensure
+    User.remove_method(:remember_expires_at)
+  end
+
+  def test_rejected_cookie_ends_a_timed_out_device_but_no_running_session
+    advance(3600)
+    running = device.log_in(@user)
+    @user.update!(remember_created_at: nil)
+    assert_equal [false, false, 1, true], [@laptop.in?, running.copy(COOKIE).in?, handles.size, running.in?]
+  end
+
+  def test_device_stays_while_the_cookie_of_another_scope_is_valid
+    phone = device.log_in(@user).log_in(@admin)
+    @laptop.log_in(@admin)
+    advance(3600)
+    @admin.update!(password: "a new one")
+    assert_equal [false, true], [@laptop.run { admin_signed_in? }, @laptop.restart.in?]
+    @user.update!(password: "a new one")
+    assert_equal [false, 1], [phone.in?, handles.size]
+  end
+
+  def test_cookie_that_the_application_deletes_ends_its_copies
+    copy = @laptop.copy(COOKIE)
+    @laptop.run { cookies.delete(COOKIE).nil? }
+    assert_equal [false, true], [copy.in?, @laptop.in?]
+  end
+
+  def test_database_outage_is_no_rejection
+    advance(3600)
+    User.stub(:serialize_from_cookie, ->(*) { raise IOError }) { assert_raises(IOError) { @laptop.in? } }
+    assert_predicate @laptop, :in?
+  end
+
+  def test_rejected_cookie_fails_no_request_on_an_older_server
+    @user.update!(remember_created_at: nil)
+    ["ERR wrong number of arguments", "ERR KEEP needs version 0.7.0 on all nodes", "NOPERM no"].each do |error|
+      refusing_secrets(error) { assert_equal false, @laptop.copy(COOKIE).in? }
+    end
+  end
+
+  def test_logout_by_the_cookie_alone_needs_no_memory
+    [->(it) { it.delete "/users/sign_out" }, ->(it) { it.run { sign_out(current_user) } }].each do |log_out|
+      copy = @laptop.log_in(@user).copy(COOKIE)
+      advance(3600)
+      without_memory { log_out.call(@laptop) }
+      assert_equal [[], false], [handles, copy.in?]
+    end
+  end
+
+  def test_cookies_wait_while_memory_is_full
+    browsers = [@laptop.log_in(@admin).restart, remembered_elsewhere]
+    without_memory { assert_equal([false, false], browsers.map { |each| each.run { signed_in? || admin_signed_in? } }) }
+    assert_equal [true, true, true], [*browsers.map(&:in?), @laptop.run { admin_signed_in? }]
+  end
+
+  def test_older_cookie_waits_at_the_session_limit
+    cap(1, "reject")
+    older = remembered_elsewhere
+    User.stub(:extend_remember_period, true) do
+      assert_equal([nil, nil, 1], older.run { [current_user, current_user, session[:cart] = 1] })
+    end
+    advance(3600)
+    assert_predicate older, :in?
+  end
+
+  def test_tabs_share_the_session_of_an_older_cookie_but_computers_do_not
+    first = remembered_elsewhere
+    tab, computer = Array.new(2) { first.copy(COOKIE) }
+    first.run { session[:cart] = current_user && 1 }
+    cart = proc { current_user && [session[:cart]] }
+    assert_equal [[1], [nil]], [tab.run(&cart), computer.run("HTTP_USER_AGENT" => "another", &cart)]
+    assert_equal [[1], 3], [first.run(&cart), handles.size]
+  end
+
+  def test_failed_request_with_an_older_cookie_leaves_no_device
+    older = remembered_elsewhere
+    assert_raises(IOError) { older.run { current_user && raise(IOError) } }
+    assert_equal [1, true], [handles.size, older.in?]
+  end
+
+  def test_login_after_a_reset_keeps_the_browser_remembered
+    copy = @laptop.copy(COOKIE)
+    user = User.find(@user.id)
+    @laptop.restart.run { reset_session.then { sign_in(user) } }
+    assert_equal [false, true, 1], [copy.in?, @laptop.restart.in?, handles.size]
+  end
+
+  def test_cookie_keeps_the_expiry_that_the_model_has_chosen
+    older = remembered_elsewhere
+    lasting_a_day do
+      @laptop.restart.log_in(@user)
+      older.in?
+    end
+    assert_in_delta 1.day.from_now - 10, expiry(older), 3
+    chosen = expiry(@laptop)
+    assert_in_delta 1.day.from_now, chosen, 3
+    @laptop.run(&END_OTHERS)
+    assert_equal chosen, expiry(@laptop)
+    assert_in_delta chosen, @client.devices(@user.id).first.deadline, 3
+  end
+
+  def test_ending_other_devices_ends_the_copies_of_all_scopes
+    chosen = expiry(@laptop.log_in(@admin))
+    copy = @laptop.copy(COOKIE, "remember_admin_token")
+    @laptop.run(&END_OTHERS)
+    assert_equal [chosen, false], [expiry(@laptop), copy.run { signed_in? }]
+    assert_equal [true, true, 1], [@laptop.restart.run { admin_signed_in? }, @laptop.in?, handles.size]
+  end
+
+  def test_request_from_before_ending_other_devices_leaves_the_new_cookie
+    late = @laptop.copy("sid", COOKIE)
+    @laptop.run(&END_OTHERS)
+    assert_predicate late, :in?
+    refute_includes late.response.headers["Set-Cookie"].to_s, COOKIE
+    late.run(&END_OTHERS)
+    assert_equal [true, false], [late.restart.in?, @laptop.restart.in?]
+  end
+
+  def test_password_change_ends_the_copies_of_a_cookie_that_devise_keeps
+    User.define_method(:rememberable_value) { "a remember token" }
+    copy = @laptop.restart.log_in(@user).copy(COOKIE)
+    @laptop.run { current_user.update!(password: "a new one") && bypass_sign_in(current_user) }
+    assert_equal [false, true], [copy.in?, @laptop.restart.in?]
+  ensure
+    User.remove_method(:rememberable_value)
+  end
+end
