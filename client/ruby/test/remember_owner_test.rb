@@ -22,7 +22,7 @@ class RememberOwnerTest < Minitest::Test
   end
 
   def lasting_a_day
-    User.define_method(:remember_expires_at) { 1.day.from_now }
+    User.define_method(:remember_expires_at) { 1.day.from_now.to_datetime }
     yield
   ensure
     User.remove_method(:remember_expires_at)
@@ -96,6 +96,14 @@ class RememberOwnerTest < Minitest::Test
     cart = proc { current_user && [session[:cart]] }
     assert_equal [[1], [nil]], [tab.run(&cart), computer.run("HTTP_USER_AGENT" => "another", &cart)]
     assert_equal [[1], 3], [first.run(&cart), handles.size]
+  end
+
+  def test_tabs_with_an_older_cookie_fit_under_the_session_limit
+    cap(2, "reject")
+    first = remembered_elsewhere
+    tab = first.copy(COOKIE)
+    assert_equal [true, 2], [first.run { current_user && Thread.new { tab.in? }.value }, handles.size]
+    assert_equal [true, true], [first.restart.in?, tab.restart.in?]
   end
 
   def test_failed_request_with_an_older_cookie_leaves_no_device

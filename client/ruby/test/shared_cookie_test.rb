@@ -98,6 +98,14 @@ class SharedCookieTest < Minitest::Test
     end
   end
 
+  def test_cookie_that_names_no_site_is_not_deleted_by_another_namespace
+    with_session_cookie("sid") do
+      token, value = remembered_in_another_namespace
+      www = host("help" => token).tap { |each| each.run { cookies.signed[COOKIE] = value.first(5) } }
+      assert_equal [false, value.first(5)], [www.in?, www.run { cookies.signed[COOKIE] }]
+    end
+  end
+
   def test_hosts_that_share_both_cookies_are_one_device
     with_session_cookie("sid") do
       www = shopper

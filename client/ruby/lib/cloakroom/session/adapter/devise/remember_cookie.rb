@@ -58,7 +58,6 @@ module Cloakroom
       private_class_method :verified
 
       attr_reader :mapping, :link
-      attr_writer :expires
 
       def initialize(jar, mapping, value)
         @jar = jar
@@ -94,6 +93,11 @@ module Cloakroom
       def expires
         @expires = find_expiry unless defined?(@expires)
         @expires
+      end
+
+      # Takes what Rails accepts as a cookie's option +expires+: a time, a date, a duration or nil.
+      def expires=(value)
+        @expires = value.respond_to?(:from_now) ? value.from_now : value&.in_time_zone
       end
 
       # Whether the date in the cookie's details has passed. After #reissue, Devise would accept it for longer.
@@ -150,7 +154,8 @@ module Cloakroom
         record = mapping.to.serialize_from_cookie(*@value)
         return usual_expiry unless record
 
-        record.remember_expires_at&.then { |time| issued + (time.to_f - Time.now.to_f) }
+        self.expires = record.remember_expires_at
+        expires && (issued + (expires - Time.now))
       end
 
       def options
