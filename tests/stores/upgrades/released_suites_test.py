@@ -17,6 +17,7 @@ from apps import PYTHON  # noqa: E402
 
 RELEASE = list(released.APPLICATIONS)[-1]
 BEARER = "a bearer token wins over the cookie of a client that is no browser"
+PAGE = "a page starts a session if a password login has replaced its anonymous id"
 VERSIONS = "an old library that works gets a warning instead of an error"
 # The release's tests that fail on purpose, each with its reason. Empty this at each release.
 DIFFERENCES = {
@@ -31,6 +32,8 @@ DIFFERENCES = {
         "bearer_test.Core.test_headers_take_the_place_of_the_cookie": BEARER,
         "bearer_test.Django.test_only_a_bearer_request_needs_no_csrf_token": BEARER,
         "imports_test.Imports.test_library_that_is_too_old_is_named": VERSIONS,
+        "twins_test.DjangoTest.test_late_request_gets_a_key_but_no_cookie": PAGE,
+        "twins_test.FlaskTest.test_login_after_clear_is_safe_from_twins_and_late_requests": PAGE,
     },
     "php": {},
     "ruby": {},
