@@ -112,6 +112,14 @@ class RememberOwnerTest < Minitest::Test
     assert_equal [1, true], [handles.size, older.in?]
   end
 
+  def test_duplicate_login_without_the_box_leaves_the_cookie_of_the_first
+    first = device.tap { |browser| browser.run { session[:cart] = 1 } }
+    second = first.copy("sid")
+    first.log_in(@user)
+    second.log_in(@user, remember: false)
+    assert_predicate first.restart, :in?
+  end
+
   def test_login_after_a_reset_keeps_the_browser_remembered
     copy = @laptop.copy(COOKIE)
     user = User.find(@user.id)

@@ -256,13 +256,20 @@ module Cloakroom
       # Makes +cookies+ the only ones that log this device in.
       def relink(cookies)
         link_id = choose_link_id if cookies.any?
-        # For a few seconds, the server gives one session id the same secret again. After a login, the id is new.
-        needs_new_secret = ends_earlier_cookies? && !credential_login?
-        unlink_cookie if cookies.empty? || needs_new_secret
+        unlink_cookie if must_unlink?(cookies)
         link = link_cookie(cookies, link_id) if cookies.any?
         write_cookies(cookies, link)
         end_devices_of_other_tabs(link) if link && @automatic_logins.any?
         end_previous_devices(link, cookies)
+      end
+
+      # For a few seconds, the server gives one session id the same secret again, unless that secret is ended first. A
+      # login has a new id, so it unlinks only if no cookie remains. Even then, a duplicate login with "remember me" may
+      # have linked this very id, and the browser may get that cookie.
+      def must_unlink?(cookies)
+        return cookies.empty? || ends_earlier_cookies? unless credential_login?
+
+        cookies.empty? && core.link_id != link_ids.after(nil)
       end
 
       # Sets the cookies that do not have +link+ yet. By the rule "shared caches get no cookie", a response is private
