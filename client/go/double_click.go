@@ -11,27 +11,20 @@ package cloakroom
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
 )
 
-// loginMarkerPrefix begins the id of each login marker. isID rejects it, and so do the drop-in
-// stores, so no cookie can open a marker.
-const loginMarkerPrefix = "~login:"
-
-func isLoginMarker(id string) bool {
-	return strings.HasPrefix(id, loginMarkerPrefix)
-}
-
 // loginMarkerID returns the id of the marker for the request's cookie id. All packages compute the same.
 func (s *Session) loginMarkerID() string {
-	return loginMarkerPrefix + hex.EncodeToString(hashOf(s.manager.namespace+"\x00"+s.cookieID))
+	return "~login:" + hex.EncodeToString(hashOf(s.manager.namespace+"\x00"+s.cookieID))
 }
 
-// markAnonymousLogin writes the login marker, an empty session, if a browser has logged in with the
-// id of an anonymous session. It ignores an error: the login is stored, and late pages then merely
-// start no session.
+// markAnonymousLogin writes the login marker, if a browser has logged in with the id of an anonymous
+// session. The marker is a tombstone, so it is in no count of sessions, and no cookie can open it.
+// Errors are ignored: the login is stored, and late pages then merely start no session.
 func (s *Session) markAnonymousLogin(ctx context.Context, l *login) {
 	if !s.cookieWasAnonymous || s.isBearer || l.isReauth {
 		return
@@ -39,7 +32,11 @@ func (s *Session) markAnonymousLogin(ctx context.Context, l *login) {
 	m := s.manager
 	// The second click cancels the first request, just when the marker is needed.
 	ctx = context.WithoutCancel(ctx)
-	m.call(ctx, "SESSION.PUT", m.namespace, s.loginMarkerID(), "", "NX", "IDLE", seconds(gracePeriod))
+	marker := s.loginMarkerID()
+	_, err := m.call(ctx, "SESSION.PUT", m.namespace, marker, "", "NX", "IDLE", seconds(gracePeriod))
+	if err == nil {
+		m.call(ctx, "SESSION.DESTROY", marker, "NS", m.namespace)
+	}
 }
 
 // isPageAfterAnonymousLogin reports whether a late request may start a session after all. One that
@@ -50,8 +47,9 @@ func (s *Session) isPageAfterAnonymousLogin(ctx context.Context) bool {
 		return false
 	}
 	m := s.manager
-	marker, err := m.call(ctx, "SESSION.GET", s.loginMarkerID(), "NOTOUCH", "NODATA", "NS", m.namespace)
-	return err == nil && marker != nil
+	// This PUT creates nothing, and only a tombstone makes it fail with NOSESSION.
+	_, err := m.call(ctx, "SESSION.PUT", m.namespace, s.loginMarkerID(), "", "XX")
+	return errors.Is(err, ErrNoSession)
 }
 
 // isBackgroundRequest reports whether the headers show that the user will not see the response as a

@@ -19,7 +19,8 @@ func markerOf(cookie *http.Cookie) string {
 }
 
 func (s site) hasMarker(cookie *http.Cookie) bool {
-	return s.server.Client.Do(s.t.Context(), "SESSION.GET", markerOf(cookie), "NOTOUCH").Err() == nil
+	err := s.server.Client.Do(s.t.Context(), "SESSION.PUT", "shop", markerOf(cookie), "", "XX").Err()
+	return redis.HasErrorPrefix(err, "NOSESSION")
 }
 
 func (s site) logsIn(user string) page {
@@ -101,7 +102,7 @@ func TestOnlyABrowsersLoginFromAnAnonymousSessionLeavesAMarker(t *testing.T) {
 	site.request(&http.Cookie{Name: "session", Value: markerOf(visitor)},
 		func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) { equal(t, s.Logout(ctx), nil) })
 	equal(t, site.hasMarker(visitor), true)
-	site.server.Advance(4 * time.Second)
+	site.server.Advance(time.Minute)
 	equal(t, site.hasMarker(visitor), false)
 }
 

@@ -130,7 +130,7 @@ func (d *DropIn[K]) Save(ctx context.Context, id string, fields Fields, ttl time
 
 // Destroy ends a session.
 func (d *DropIn[K]) Destroy(ctx context.Context, id string) error {
-	if id == "" || isLoginMarker(id) {
+	if id == "" {
 		return nil
 	}
 	request, _ := d.dropInRequestOf(ctx)

@@ -51,9 +51,6 @@ func (r *dropInRequest[K]) findID(id string) *knownSession {
 
 // load reads a session and remembers it. It returns nil if there is none.
 func (r *dropInRequest[K]) load(ctx context.Context, id string) (Fields, error) {
-	if isLoginMarker(id) { // scs passes on any cookie, and a managed store may share the namespace.
-		return nil, nil
-	}
 	if r.cookieID == "" {
 		r.cookieID = id
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/gob"
 	"encoding/json"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -211,24 +210,5 @@ func TestIntegerUserSurvivesAJSONCodec(t *testing.T) {
 				t.Errorf("%+v: user %d has %d devices, and user %d has %d", codec, first, ended, next, begun)
 			}
 		}
-	}
-}
-
-// A managed store may share the namespace, and keeps its login markers there.
-func TestCookieNeitherExtendsNorEndsALoginMarker(t *testing.T) {
-	s := start(t, scsstore.Options{})
-	s.HashTokenInStore = false
-	marker := "~login:" + strings.Repeat("a", 64)
-	exists := func() bool { return s.server.Client.Do(t.Context(), "SESSION.GET", marker, "NOTOUCH").Err() == nil }
-	s.server.Client.Do(t.Context(), "SESSION.PUT", "shop", marker, "", "NX", "IDLE", 10)
-	s.server.Advance(6 * time.Second)
-	s.Destroy(s.load(marker))
-	s.Store.Delete(marker)
-	if !exists() {
-		t.Error("the marker has ended")
-	}
-	s.server.Advance(6 * time.Second)
-	if exists() {
-		t.Error("the marker was extended")
 	}
 }

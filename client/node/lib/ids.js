@@ -72,9 +72,6 @@ const placeholderId = (id) => `stand-in:${createHash('sha256').update(id).digest
 const loginMarkerId = (namespace, id) => (
   LOGIN_MARKER_PREFIX + createHash('sha256').update(`${namespace}\0${id}`).digest('hex'));
 
-/** @param {string} id */
-const isLoginMarkerId = (id) => id.startsWith(LOGIN_MARKER_PREFIX);
-
 /**
  * Whether this module generated the id, in which case connect-redis cannot have a key for it.
  * @param {string} id
@@ -98,6 +95,6 @@ const eitherId = (next, old) => `${next}~${old}`;
 const idsOf = (cookie) => /^([\w-]{32,38})~(.+)/.exec(cookie)?.slice(1) ?? [cookie];
 
 module.exports = {
-  derivedId, eitherId, idsOf, isLoginMarkerId, isOwnId, loginMarkerId, newId, slotOf, placeholderId,
+  derivedId, eitherId, idsOf, isOwnId, loginMarkerId, newId, slotOf, placeholderId,
   tokenOf,
 };

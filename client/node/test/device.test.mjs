@@ -27,8 +27,8 @@ for (const name of Object.keys(FRAMEWORKS)) {
     const { browser, pages, commandsOf } = await start(t, name, { recordAddresses: true });
     const ana = browser();
     assert.equal((await ana.open(pages.put({ cart: 'tea' }))).offer, undefined);
-    assert.deepEqual((await commandsOf(() => ana.open(pages.login('ana')))).slice(-3),
-      ['ROTATE', 'PUT', 'BIND']); // The PUT is the login marker's.
+    assert.deepEqual((await commandsOf(() => ana.open(pages.login('ana')))).slice(-4),
+      ['ROTATE', 'PUT', 'DESTROY', 'BIND']); // Two commands make the login marker.
     assert.equal((await ana.open(pages.renewals[0])).offer, undefined);
     assert.deepEqual(await ana.run(pages.show), ADMITTED, 'a browser need not register');
     const { cookies, headers } = await ana.register();

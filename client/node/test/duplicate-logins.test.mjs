@@ -39,7 +39,7 @@ for (const express of ['express-4', 'express']) {
         [login('bob'), true]]) {
         await one.store.clear();
         const [first, second] = await sendTwice(one, other, await one.after(start), page, overlaps);
-        const seen = [second.id, (await second.run(read)).passport, await one.countSessions()];
+        const seen = [second.id, (await second.run(read)).passport, await one.store.length()];
         assert.deepEqual(seen, [first.id, ANA.passport, 1], name);
       }
     }

@@ -23,7 +23,7 @@ async function faultySite(t, { timeout, ...options } = {}) {
 
 for (const kind of Object.keys(CLIENTS)) {
   test(`truncated replies: each write takes effect exactly once with ${kind}`, async (t) => {
-    const { proxy, store, client, browser, after, countSessions } = await faultySite(t, { kind });
+    const { proxy, store, client, browser, after } = await faultySite(t, { kind });
     const ana = browser();
     const steps = [['PUT', put({ cart: 1 })], ['ROTATE', login('ana')], ['ROTATE', renew],
       ['SET', put({ passport: undefined })], ['ROTATE', login('ana')],
@@ -35,7 +35,7 @@ for (const kind of Object.keys(CLIENTS)) {
     proxy.spoil('SESSION.INCR', cut);
     await ana.run((req) => store.increment(req, 'n'));
     assert.equal(ana.status, 500);
-    assert.deepEqual([await ana.run(read), await countSessions()], [{ ...ANA, n: 1 }, 1]);
+    assert.deepEqual([await ana.run(read), await store.length()], [{ ...ANA, n: 1 }, 1]);
 
     await after(login('bob'));
     const [{ handle }] = await store.devices('bob');

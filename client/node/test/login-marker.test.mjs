@@ -1,6 +1,6 @@
 // Tests that a page with the id from before a visitor's login may start a session, and only a page.
 import assert from 'node:assert/strict';
-import { createHash, createHmac } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { Sessions } from 'cloakroom-session/core';
 import { isBackgroundRequest } from '../lib/headers.js';
@@ -31,7 +31,8 @@ async function core(t) {
     return session.id;
   };
   const send = (...words) => sender(client)(undefined, words);
-  const hasMarker = async (id) => Boolean(await send('SESSION.GET', markerOf(id), 'NOTOUCH'));
+  const hasMarker = (id) => send('SESSION.PUT', 'shop', markerOf(id), '', 'XX')
+    .then(() => false, (error) => error.code === 'NOSESSION');
   return { sessions, open, startsSession, visitor, send, hasMarker };
 }
 
@@ -129,21 +130,6 @@ test('Express: a late page gets its session, however it responds', async (t) => 
   }
 });
 
-test('Express: not even a signed cookie reaches the marker', async (t) => {
-  const made = await site(t);
-  const owner = await made.after(token);
-  const marker = markerOf(owner.id);
-  await owner.run(login('ana'));
-  const signature = createHmac('sha256', 's').update(marker).digest('base64').slice(0, -1);
-  const cookie = `connect.sid=${encodeURIComponent(`s:${marker}.${signature}`)}`;
-  for (const page of [token, login('bob'), (req) => call(req.session, 'destroy')]) {
-    await made.browser(cookie).run(async (req) => void await page(req));
-  }
-  const stored = await made.send('SESSION.GET', marker, 'NOTOUCH');
-  assert.ok(stored);
-  assert.doesNotMatch(JSON.stringify(stored), /csrf|bob/);
-});
-
 test('Express: a late login joins its duplicate, whatever it has done before', async (t) => {
   const made = await site(t);
   for (const before of [inTurn(token, save), (req) => req.sessionID,
@@ -152,6 +138,6 @@ test('Express: a late login joins its duplicate, whatever it has done before', a
     const first = Object.assign(await made.after(put({ cart: 1 })), { path: 'login' });
     const second = Object.assign(made.browser(first.cookie), { path: 'login' });
     for (const each of [first, second]) await each.run(inTurn(before, login('ana')));
-    assert.deepEqual([second.id, await made.countSessions()], [first.id, 1]);
+    assert.deepEqual([second.id, await made.store.length()], [first.id, 1]);
   }
 });

@@ -239,8 +239,7 @@ both('session limit: a rejected login keeps the previous session', async ({ afte
   }
 });
 
-both('concurrent store calls in one request run in order', async (made) => {
-  const { store, after, countSessions } = made;
+both('concurrent store calls in one request run in order', async ({ store, after }) => {
   const ana = await after((req) => Promise.all([1, 2, 3].map((n) => store.increment(req, 'n', n))),
     (req) => {
       store.increment(req, 'n');
@@ -249,7 +248,7 @@ both('concurrent store calls in one request run in order', async (made) => {
     });
   assert.deepEqual(await ana.run(read), { ...ANA, n: 7, cart: 1 });
   await ana.run((req) => void req.session.regenerate());
-  assert.equal(await countSessions(), 0);
+  assert.equal(await store.length(), 0);
 });
 
 both('the absolute timeout applies only to logged-in sessions', async ({ after, send }) => {

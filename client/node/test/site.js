@@ -4,7 +4,6 @@ const { once } = require('node:events');
 const { promisify } = require('node:util');
 const { CloakroomStore } = require('cloakroom-session');
 const session = require('express-session');
-const { loginMarkerId } = require('../lib/ids');
 const { sender } = require('../lib/link');
 const { connect } = require('./server');
 
@@ -43,14 +42,12 @@ async function site(t, {
   });
   await once(server, 'listening');
   const url = `http://127.0.0.1:${server.address().port}`;
-  const sentIds = new Set();
   const browser = (cookie = '') => ({
     cookie,
     get id() {
       return /s%3A([^.]*)/.exec(this.cookie)?.[1];
     },
     async open(page) {
-      if (this.id) sentIds.add(this.id);
       const number = pages.push(page) - 1;
       const response = await fetch(`${url}/${this.path ?? number}?page=${number}`,
         { headers: { cookie: this.cookie, ...this.ownHeaders }, redirect: 'manual' });
@@ -70,13 +67,7 @@ async function site(t, {
     return made;
   };
   const send = (...words) => sender(client)(undefined, words);
-  /** Counts the sessions, after ending the login markers of this site's browsers. */
-  const countSessions = async () => {
-    for (const id of sentIds) await store.destroy(loginMarkerId('shop', id));
-    sentIds.clear();
-    return store.length();
-  };
-  return { store, client, server, stack, url, browser, after, send, countSessions };
+  return { store, client, server, stack, url, browser, after, send };
 }
 
 const call = (object, method, ...args) => promisify(object[method]).call(object, ...args);

@@ -11,7 +11,7 @@ const { call, put, read, renew, site, user } = require('./site');
 
 for (const kind of Object.keys(ALL_CLIENTS)) {
   test(`login, device listing and logout work with ${kind}`, async (t) => {
-    const { store, browser, send, countSessions } = await site(t, { kind });
+    const { store, browser, send } = await site(t, { kind });
     await send('SESSION.POLICY', 'shop', 'SET', 'history', 60, 'anon-abs', 5);
     const [phone, tablet] = [browser(), browser()];
     await phone.run(put({ cart: ['pão'] }));
@@ -28,7 +28,7 @@ for (const kind of Object.keys(ALL_CLIENTS)) {
     await phone.run((req) => call(req, 'logout'));
     assert.equal((await phone.run((req) => store.why(req))).reason, 'logout');
     assert.deepEqual((await store.ended(7)).map((each) => each.user), ['7', '7']);
-    assert.deepEqual([await countSessions(), await call(store, 'length')], [0, 0]);
+    assert.equal(await call(store, 'length'), 0);
   });
 
   test(`handshakes with a superseded id see no newer data with ${kind}`, async (t) => {

@@ -4,15 +4,16 @@ A visitor double-clicks a login form. The first request logs in, but the browser
 The second finds no session, fails its CSRF check, and leads to a new form. That form needs a
 session for its token, and its request still has the replaced id.
 
-So a visitor's login leaves a *login marker*: an empty anonymous session, whose id is computed from
-the cookie id. While it lasts, a page with that cookie id may start a session. The session packages
-of all languages use the same marker.
+So a visitor's login leaves a *login marker*: a tombstone whose id is computed from the cookie id. A
+page with that cookie id may then start a session. A tombstone is in no count of sessions, and no
+cookie can open it. The session packages of all languages use the same marker.
 """
 
 import contextlib
 import hashlib
 
 from ._bearer import FindHeader
+from ._errors import NoSession
 from ._send import send
 from ._store import RECENT_S, Store
 from ._wire import Plan
@@ -36,21 +37,23 @@ def is_background_request(header: FindHeader) -> bool:
 
 
 def _id(namespace: str, cookie_id: str) -> str:
-    """The id contains the cookie's separator, so no cookie can open, write or end the marker."""
     name = f"{namespace}\0{cookie_id}".encode("utf-8", "surrogateescape")
     return f"~login:{hashlib.sha256(name).hexdigest()}"
 
 
 def add(store: Store, cookie_id: str) -> Plan[None]:
     """Ignores every error, because the login is already stored."""
+    marker = _id(store.namespace, cookie_id)
     with contextlib.suppress(Exception):
-        yield from send("SESSION.PUT", store.namespace, _id(store.namespace, cookie_id), "", "NX",
-                        "IDLE", RECENT_S, resend=False)
+        yield from send("SESSION.PUT", store.namespace, marker, "", "NX", "IDLE", RECENT_S,
+                        resend=False)
+        yield from store.on("DESTROY", marker, resend=False)
 
 
 def exists(store: Store, cookie_id: str) -> Plan[bool]:
     """A marker that cannot be read counts as missing, so the rule applies without its exception."""
-    with contextlib.suppress(Exception):
-        found = yield from store.peek(_id(store.namespace, cookie_id), "NODATA")
-        return bool(found)
+    try:  # This PUT creates nothing, and only a tombstone makes it fail with NOSESSION.
+        yield from send("SESSION.PUT", store.namespace, _id(store.namespace, cookie_id), "", "XX")
+    except Exception as error:
+        return isinstance(error, NoSession)
     return False

@@ -16,7 +16,7 @@ from django.test import Client, override_settings
 from django_site import ANA, DjangoCase
 from flask_site import FlaskCase, User
 
-from cloakroom import Sessions
+from cloakroom import NoSession, Sessions
 from cloakroom.django import cloakroom
 
 PAGE = {"accept": "text/html"}
@@ -41,8 +41,12 @@ class CoreTest(StoreCase, unittest.TestCase):
         tab.data["csrf"] = "token"
         return tab.commit() is not None
 
-    def find_marker(self):
-        return self.sessions.cloakroom.send("SESSION.GET", self.marker, "NOTOUCH")
+    def has_marker(self):
+        try:
+            self.sessions.cloakroom.send("SESSION.PUT", self._testMethodName, self.marker, "", "XX")
+        except NoSession:
+            return True
+        return False
 
     def test_only_a_page_that_reads_after_the_login_starts_a_session(self):
         early = self.open(self.old)
@@ -63,21 +67,21 @@ class CoreTest(StoreCase, unittest.TestCase):
 
     def test_bearer_login_leaves_no_marker(self):
         self.open(None, {"authorization": f"Bearer {self.old}"}.get).login("ana")
-        self.assertIsNone(self.find_marker())
+        self.assertFalse(self.has_marker())
 
     def test_cookie_cannot_open_or_end_the_marker(self):
         self.open(self.old).login("ana")
         session = self.open(self.marker)
         self.assertIsNone(session.id)
         session.logout()
-        self.assertIsNotNone(self.find_marker())
+        self.assertTrue(self.has_marker())
 
     def test_login_succeeds_if_its_marker_is_refused(self):
         self.addCleanup(self.client.execute_command, "ACL", "SETUSER", "default", "+@all")
         self.client.execute_command("ACL", "SETUSER", "default", "-session.put")
         owner = self.open(self.old)
         owner.login("ana")
-        self.assertEqual((self.open(owner.commit().value).user, self.find_marker()), ("ana", None))
+        self.assertEqual((self.open(owner.commit().value).user, self.has_marker()), ("ana", False))
 
 
 class FlaskTest(FlaskCase):

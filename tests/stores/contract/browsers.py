@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator
 
 from apps import NAMESPACE, Browser
+from cases import named
 from places import HEAD_STARTS
 
 from .case import StoreCase, not_for
@@ -81,6 +82,11 @@ class Browsers(StoreCase):
                 starts = self.replaced_by == "/login" and name in PAGES and not tab.is_bearer
                 self.assertEqual(self.starts_session(tab), starts,
                                  f"{name} after {self.replaced_by}")
+
+    @not_for(LATE_COOKIE)
+    def test_login_marker_is_in_no_count_of_sessions(self) -> None:
+        self.visitor().get("/login", user="ana")
+        self.assertEqual(named(self.server.call("SESSION.STATS", NAMESPACE))["live"], 1)
 
     @not_for(LATE_COOKIE)
     def test_replaced_id_starts_a_session_after_ten_seconds_however_often_it_is_sent(self) -> None:

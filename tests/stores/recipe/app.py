@@ -151,13 +151,19 @@ class Session:
             self.begin(call("SESSION.ANON", NS, *words), AGE)
 
     def is_page_after_anonymous_login(self) -> bool:
-        marker = login_marker(self.sent_token)
-        return self.is_page and bool(call("SESSION.GET", marker, "NOTOUCH", "NODATA", "NS", NS))
+        if not self.is_page:
+            return False
+        try:
+            call("SESSION.PUT", NS, login_marker(self.sent_token), "", "XX")
+        except ReplyError as error:
+            return str(error).startswith("NOSESSION")
+        return False
 
     def mark_anonymous_login(self) -> None:
         if self.token and not self.user:
             with contextlib.suppress(ReplyError, OSError, EOFError):
                 call("SESSION.PUT", NS, login_marker(self.token), "", "NX", "IDLE", 10)
+                call("SESSION.DESTROY", login_marker(self.token), "NS", NS)
 
     def age(self) -> list[typing.Any]:
         return ["AUTHAGE", lambda: int((time.monotonic() - self.began) * 1000)]
@@ -289,8 +295,6 @@ class Handler(http.server.BaseHTTPRequestHandler):
         path, _, words = self.path.partition("?")
         query = dict(urllib.parse.parse_qsl(words))
         token = self.headers.get("Cookie", "").removeprefix("sid=")
-        if token.startswith("~"):  # No cookie may name a login marker.
-            token = ""
         if MODE == "plain":
             return serve_plain(path, query, token)
         began = time.monotonic()

@@ -2,7 +2,6 @@
 of its managed store that the contract leaves out."""
 
 import contextlib
-import hashlib
 import http.client
 import json
 import os
@@ -91,17 +90,6 @@ class Recipes(unittest.TestCase):
         self.bind(token)
         browser.get("/set", key="cart", value="3")
         self.assertEqual((browser.got_cookie, browser.user), (False, None))
-
-    def test_cookie_cannot_end_the_login_marker(self) -> None:
-        browser = Browser(self.enterContext(App(HERE / "recipe", self.store.port, "cloakroom")))
-        browser.get("/set", key="cart", value="3")
-        name = f"{NAMESPACE}\0{browser.cookie.removeprefix('sid=')}"
-        marker = f"~login:{hashlib.sha256(name.encode()).hexdigest()}"
-        browser.get("/login", user="ana")
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", browser.app.port)) as link:
-            link.request("GET", "/logout", headers={"Cookie": f"sid={marker}"})
-            self.assertEqual(link.getresponse().status, 200)
-        self.assertIsNotNone(self.call("SESSION.GET", marker))
 
     def test_managed_store_extends_an_aging_cookie_unless_its_id_was_replaced(self) -> None:
         browser, token = self.logged_in()

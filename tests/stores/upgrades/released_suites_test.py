@@ -17,6 +17,8 @@ from apps import PYTHON  # noqa: E402
 
 RELEASE = list(released.APPLICATIONS)[-1]
 BEARER = "a bearer token wins over the cookie of a client that is no browser"
+FULL = "a login by a remember cookie that full memory refuses leaves a visitor, and no error"
+MARKER = "a visitor's login also sends the commands for its login marker"
 PAGE = "a page starts a session if a password login has replaced its anonymous id"
 VERSIONS = "an old library that works gets a warning instead of an error"
 # The release's tests that fail on purpose, each with its reason. Empty this at each release.
@@ -27,6 +29,10 @@ DIFFERENCES = {
         "each library that is too old gets an error with both versions": VERSIONS,
         "the peer ranges include the major version of each library that is tested":
             "the package's peers accept any version",
+        **{f"{name}: binding is offered once per login, and a page takes one command": MARKER
+           for name in ("Express 4", "Express 5", "Fastify 4", "Fastify 5", "Hono", "Fetch")},
+        "a replaced id sets no cookie, and is no reuse (express-4)": PAGE,
+        "a replaced id sets no cookie, and is no reuse (express)": PAGE,
     },
     "python": {
         "bearer_test.Core.test_headers_take_the_place_of_the_cookie": BEARER,
@@ -36,13 +42,16 @@ DIFFERENCES = {
         "twins_test.FlaskTest.test_login_after_clear_is_safe_from_twins_and_late_requests": PAGE,
     },
     "php": {},
-    "ruby": {},
+    "ruby": {"RememberTest#test_server_error_leaves_the_cookie_valid": FULL},
     "go": {
         "TestBearerIDIsOnlyForClientsThatAreNoBrowsers": BEARER,
         "TestSaveWithAnotherRequestIsRefused": "gorillastore accepts it, as redistore does",
         "TestMistakesAreErrors": "scsstore loads without Begin, as scs's Redis store does",
     },
-    "java": {},
+    "java": {
+        "remember_test.Signed.test_error_of_the_store_is_no_dead_cookie": FULL,
+        "remember_test.Persistent.test_error_of_the_store_is_no_dead_cookie": FULL,
+    },
 }
 
 TEST_FILES = ("test/*", "tests/*", "*_test.go")

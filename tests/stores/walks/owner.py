@@ -41,6 +41,7 @@ class Excuses:
         self.owners = {name: Owner() for name in OWNERS}
         self.is_blocked = self.has_limit = self.rejects = False
         self.unexcused: list[Request] = []
+        self.has_sessionless_form: dict[str, bool] = {}  # by browser
         is_quiet = True
         for now, event in enumerate(history):
             if event.name == "send":
@@ -87,6 +88,7 @@ class Excuses:
     def finish(self, request: Request) -> None:
         owner, page = self.owner_of(request), request.page
         others = [each for each in self.owners.values() if each is not owner]
+        self.excuse_failed_login(request, owner)
         begins_device = page in FORMS or (request.remember_cookie
                                           and request.remember_cookie.origin.page == "older")
         if self.rejects and begins_device and not request.is_logged_in:
@@ -105,7 +107,10 @@ class Excuses:
         if page in ("password", "reset", "end-others", "end-all") or (
                 self.has_limit and request.sets_session):
             self.excuse(others, LOGIN_ENDED)
-        if page in ("password", "end-others") and request.started < owner.began_anew:
+        if page == "end-others" and request.sets_session:
+            owner.newest_id = request.finished  # A resume has ended her id, and the page her secret.
+        issued = request.session.origin.finished if request.session else request.started
+        if page in ("password", "end-others") and issued < owner.began_anew:
             self.excuse([owner], OWN_DEVICE)
         if page in FORMS and request.renews and not (request.has_valid_id or request.duplicate_of):
             owner.began_anew = request.finished
@@ -119,6 +124,18 @@ class Excuses:
         for each in others if page == "logout" else ():
             each.excuse_after_pause = LOGIN_ENDED
         owner.was_remembered |= page in REMEMBERS
+
+    def excuse_failed_login(self, request: Request, owner: Owner) -> None:
+        if request.page == "form":
+            # A user's replaced id starts no session, so this form's CSRF token is lost.
+            self.has_sessionless_form[request.browser] = (
+                owner.cookie_id < owner.newest_id and not request.may_start_session)
+        if request.page not in LOGINS:
+            return
+        if not request.is_logged_in and self.has_sessionless_form.get(request.browser):
+            self.excuse([owner], MISSED_ID)
+        if request.page == "remember" and not (request.sets or request.remember_cookie):
+            owner.excuse_after_pause = LOGIN_ENDED  # Devise ignores the form of a logged-in user.
 
     def arrive(self, request: Request, is_delivered: bool, now: int) -> None:
         owner = self.owner_of(request)

@@ -3,9 +3,11 @@
 // Suppose that a visitor double-clicks a login form. The first request logs her in, but the browser
 // drops its reply. The second arrives with the replaced id, and fails its CSRF check. The next
 // login form needs a session for its token, or it would fail too. So a visitor's login leaves a
-// marker, which lets a page with her old id start a session.
+// marker, which lets a page with her old id start a session. The marker is a tombstone, so it is
+// in no count of sessions, and no cookie can open it.
 'use strict';
 const { loginMarkerId } = require('../ids');
+const { hasCode } = require('../link');
 const { CookieSession, JUST_REPLACED_MS } = require('./state');
 
 /** @import { Session } from './session' */
@@ -19,8 +21,13 @@ const markerOf = ({ cookieId, sessions }) => loginMarkerId(sessions.namespace, c
  */
 async function markAnonymousLogin(session) {
   if (session.cookieSession !== CookieSession.ANONYMOUS || session.isBearer) return;
-  const put = [markerOf(session), '', 'NX', 'IDLE', JUST_REPLACED_MS / 1000];
-  await session.sessions.issue('PUT', put).catch(() => {}); // The login stands without its marker.
+  const marker = markerOf(session);
+  try {
+    await session.sessions.issue('PUT', [marker, '', 'NX', 'IDLE', JUST_REPLACED_MS / 1000]);
+    await session.sessions.onToken('DESTROY', marker);
+  } catch {
+    // The login stands without its marker.
+  }
 }
 
 /**
@@ -31,9 +38,11 @@ async function markAnonymousLogin(session) {
 async function checkLoginMarker(session) {
   const hasArrivedLate = session.cookieWasReplaced && session.cookieSession === CookieSession.NONE;
   if (!hasArrivedLate || session.hasLoginMarker) return;
-  const marker = await session.sessions.onToken('GET', markerOf(session), 'NODATA', 'NOTOUCH')
-    .catch(() => null); // Without an answer, the rule holds.
-  session.hasLoginMarker = marker !== null;
+  try {
+    await session.sessions.issue('PUT', [markerOf(session), '', 'XX']); // This creates nothing.
+  } catch (error) {
+    session.hasLoginMarker = hasCode(error, 'NOSESSION'); // Only a tombstone gives this error.
+  }
 }
 
 module.exports = { checkLoginMarker, markAnonymousLogin };

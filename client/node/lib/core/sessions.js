@@ -1,7 +1,7 @@
 // Framework-independent access to the sessions of one namespace, with no per-request state.
 'use strict';
 const { explainUnavailable, olderReadOptions, revokeExceptId } = require('../compat/older-servers');
-const { idsOf, isLoginMarkerId, tokenOf } = require('../ids');
+const { idsOf, tokenOf } = require('../ids');
 const { hasCode, option, pages, record, unless } = require('../link');
 const { Commands } = require('./commands');
 const { hasTag, parseFull, parseJoined, viewOf } = require('./fields');
@@ -100,7 +100,7 @@ class Sessions extends Commands {
    * @param {() => Arg[]} [check] the options of GET that describe the request's device
    */
   async open(cookie, purpose = 'page', check = undefined) {
-    const ids = cookie ? idsOf(cookie).filter((id) => !isLoginMarkerId(id)) : [];
+    const ids = cookie ? idsOf(cookie) : [];
     let replaced;
     for (const id of ids) {
       let stored;
