@@ -77,8 +77,12 @@ record Commands(RedisConnectionFactory factory, String namespace) {
 
   /**
    * Repeats a command for up to three seconds while the server answers with a temporary error, and
-   * once if the connection is reset. A timeout is not retried. If this throws without an error
-   * reply, the server may or may not have run the command.
+   * once if the connection is reset. If this throws without an error reply, the server may or may
+   * not have run the command.
+   *
+   * <p>A timeout is not retried, although that would be safe. The request has then already waited
+   * for as long as the application allows with {@code spring.data.redis.timeout}. Each further
+   * attempt at a silent server would hold its thread for that long again.
    */
   private Reply sendWithRetries(String name, int keyIndex, List<Object> args) {
     long beganNanos = System.nanoTime();

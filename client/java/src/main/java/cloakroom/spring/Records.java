@@ -213,7 +213,12 @@ final class Records {
 
   /**
    * Gives a session a new id. Returns false if it has ended, or another request has given it
-   * another id. After a lost reply, a second call with the same two ids succeeds too.
+   * another id.
+   *
+   * <p>After a lost reply, a second call with the same two ids succeeds too. Its IFVER may be stale
+   * by then, because the first call has raised the version. But the server first looks whether the
+   * old id was already rotated to this very new id. If so, it answers as before, and neither
+   * compares the version nor applies the options again.
    *
    * <p>The session may have ended since it was read, and a newer one may have the same id. That one
    * must not be rotated. SESSION.ROTATE can check only the version, so after each version conflict

@@ -24,6 +24,21 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
     EARLY
   }
 
+  /** What has become of an attempt to store the session's changes. */
+  private enum Outcome {
+    /** The server has the changes, if there were any. */
+    STORED,
+
+    /**
+     * Nothing was sent, because the request may not start a session. The session works until the
+     * request ends, and {@link GuardedIdResolver} sets no cookie for it.
+     */
+    WITHHELD,
+
+    /** The session has ended or lost its id, or its login is dropped. */
+    ENDED
+  }
+
   /** What a save does when it finds that its session has ended. */
   private enum AfterEnd {
     /** The request neither logs out, nor logs in under a new id. */
@@ -80,27 +95,27 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
   }
 
   private void saveLiveSession() {
-    boolean isStillLive = write();
-    if (!isStillLive) {
+    Outcome outcome = write();
+    if (outcome == Outcome.ENDED) {
       session.markEndedElsewhere();
       LOG.info("A save has found its session ended, or under a new id");
     }
   }
 
-  /** Stores the changes. Returns false if the session has ended, or its login is dropped. */
-  private boolean write() {
+  /** Sends the changes, unless one of the two rules below forbids it. */
+  private Outcome write() {
     final boolean isNew = !session.stored().isSaved();
     Write write = Write.plan(backend, session, timing);
     if (wouldReplaceNewerCookie(write)) {
-      return true; // The session stays unsaved, so GuardedIdResolver sets no cookie.
+      return Outcome.WITHHELD;
     }
     if (wouldRestoreEndedLogin(write)) {
       dropLogin("its session has ended");
-      return false;
+      return Outcome.ENDED;
     }
     boolean isSaved = write.send();
     if (!isSaved) {
-      return false;
+      return Outcome.ENDED;
     }
     session.markSaved(timing);
     if (isNew) {
@@ -109,7 +124,7 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
     if (write.switchesUser() && session.isOwn()) {
       session.requestState().onUserSwitch.run();
     }
-    return true;
+    return Outcome.STORED;
   }
 
   /**
@@ -133,11 +148,11 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
         && requestState.loginEndedElsewhere && !requestState.hasCheckedCredential;
   }
 
-  /** Tells listeners of a new session. Returns false if it ends before their changes are saved. */
-  private boolean publishCreation() {
+  /** Tells listeners of a new session. Then it stores what they have changed. */
+  private Outcome publishCreation() {
     backend.events().publish(new SessionCreatedEvent(backend.events(), session));
     if (timing == Timing.EARLY) {
-      return true; // The regular save will store what the listeners have changed.
+      return Outcome.STORED; // The regular save will store what the listeners have changed.
     }
     return write();
   }
@@ -213,12 +228,15 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
    * <p>If the server has refused the changes, they are discarded, or that second save would fail
    * too. After any other error they stay, along with a login's new id.
    *
-   * <p>That is how the rule "a lost reply logs nobody out" is upheld when {@link Commands} has
-   * given up. The server may have stored the login, but its reply never came, so the new id is
-   * unconfirmed. The error fails the request. The second save sends the same command with the same
-   * ids, which takes effect only once, and if it succeeds, Spring sets the new cookie. If it fails
-   * too, the browser keeps its old cookie, which opens nothing if the server did replace its id.
-   * This is the permitted difference "an unknown outcome can lose the session".
+   * <p>Suppose that the server has stored a login, but {@link Commands} has given up waiting for
+   * the reply. The error fails the request, and the browser does not have the new id yet. Spring's
+   * second save sends the same command with the same ids, which takes effect only once. If its
+   * reply arrives, the error page sets the new cookie, and the user is logged in.
+   *
+   * <p>If that reply is lost too, the session is lost: the browser keeps the old id, which the
+   * server has replaced. The user must log in again, and her earlier data are gone. So this store
+   * falls short of the rule "a lost reply logs nobody out", which would take a cookie with both
+   * ids. docs/store-rules.md lists this limit as "an unknown outcome can lose the session".
    */
   private void handleFailure(DataAccessException error) {
     String code = Commands.codeOf(error);
