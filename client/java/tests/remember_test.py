@@ -2,7 +2,9 @@
 requests with the signed kind."""
 
 import base64
+import contextlib
 import urllib.parse
+from collections.abc import Iterator
 from contextlib import AbstractContextManager
 
 from apps import NAMESPACE, App, Browser
@@ -13,6 +15,7 @@ from sockets_test import Stomp
 
 COOKIE = "remember-me"
 COMMANDS = (b"SESSION.REMEMBER", b"SESSION.RESUME", b"SESSION.FORGET")
+DOMAIN = {"shop.domain": "shop.test"}
 
 
 def restarted(browser: Browser, app: App | None = None) -> Browser:
@@ -20,6 +23,11 @@ def restarted(browser: Browser, app: App | None = None) -> Browser:
     copy = browser.copy(app)
     copy.cookie = ""
     return copy
+
+
+def restart(browser: Browser) -> Browser:
+    browser.cookie = ""
+    return browser
 
 
 def tokens_of(browser: Browser) -> list[str]:
@@ -62,6 +70,25 @@ class Cases:
     def handles(self, user: str = "") -> list[bytes]:
         listed = self.place.call("SESSION.LIST", NAMESPACE, user or self.name)[1]
         return [named(each)["handle"] for each in listed]
+
+    def end_of_secret(self) -> int:
+        return named(self.place.call("SESSION.LIST", NAMESPACE, self.name)[1][0])["remembered"]
+
+    def secret_of(self, browser: Browser) -> bytes:
+        with browser.app.tap.calling({b"SESSION.RESUME": b"-ERR out of order\r\n"}.get):
+            restarted(browser).status("/me")
+        return browser.app.tap.last[b"SESSION.RESUME"][2]
+
+    def set_password(self, password: str) -> None:
+        Browser(self.app).get("/set-password", user=self.name, password=password)
+
+    @contextlib.contextmanager
+    def full_memory(self) -> Iterator[None]:
+        self.place.call("CONFIG", "SET", "maxmemory", 1)
+        try:
+            yield
+        finally:
+            self.place.call("CONFIG", "SET", "maxmemory", 0)
 
     def test_cookie_resumes_its_device_without_its_data(self) -> None:
         self.name += " é:" + "x" * 300
@@ -130,6 +157,14 @@ class Cases:
         self.login(app).get("/logout")
         self.assertEqual(laptop.user, self.name)
 
+    def test_cookie_that_springs_session_limit_deletes_leaves_no_device(self) -> None:
+        app = self.variant("limit+single+prevent")
+        laptop = self.remembered(app)
+        self.time_out(laptop)
+        self.login(app)
+        self.assertEqual((laptop.user, laptop.other_cookies[COOKIE]), (None, ""))
+        self.assertEqual(len(self.handles()), 1)
+
     def test_unlinked_cookie_is_linked_at_its_next_use(self) -> None:
         browser = self.unlinked()
         self.assertEqual(browser.user, self.name)
@@ -149,6 +184,11 @@ class Cases:
                 thief.status("/me")
         self.assertEqual(self.handles(), [])
 
+    def test_unlinked_cookie_ends_with_a_block(self) -> None:
+        browser = self.unlinked()
+        self.place.call("SESSION.BLOCK", NAMESPACE, self.name)
+        self.assertEqual((browser.user, browser.other_cookies[COOKIE]), (None, ""))
+
     def test_unlinked_cookie_survives_when_its_browser_ends_the_other_devices(self) -> None:
         with self.without_commands():
             browser, other = self.remembered(), self.remembered()
@@ -166,13 +206,160 @@ class Cases:
             self.assertEqual(browser.status("/sign-out"), 302)
 
     def test_error_of_the_store_is_no_dead_cookie(self) -> None:
-        for browser, command in ((restarted(self.remembered()), b"SESSION.RESUME"),
-                                 (restarted(self.remembered()), b"SESSION.SAVE"),
-                                 (self.unlinked(), b"SESSION.SAVE"),
-                                 (self.unlinked(), b"SESSION.REMEMBER")):
-            with self.app.tap.calling({command: b"-OOM memory is full\r\n"}.get):
-                self.assertEqual(browser.status("/me"), 500)
-            self.assertEqual(browser.user, self.name)
+        for error, status in (b"ERR", 500), (b"OOM", 200), (b"QUOTA", 200):
+            for browser, command in ((restarted(self.remembered()), b"SESSION.RESUME"),
+                                     (restarted(self.remembered()), b"SESSION.SAVE"),
+                                     (self.unlinked(), b"SESSION.SAVE"),
+                                     (self.unlinked(), b"SESSION.REMEMBER")):
+                with self.app.tap.calling({command: b"-%s no room\r\n" % error}.get):
+                    answer = browser.receive(browser.send("/me"))
+                self.assertEqual(answer[0], status, (error, command))
+                self.assertNotIn(self.name.encode(), answer[1])
+                self.assertEqual(browser.user, self.name)
+
+    def test_quota_that_refuses_only_the_security_context_leaves_a_visitor(self) -> None:
+        browser = restarted(self.remembered())
+        replies = iter([None, b"-QUOTA no room\r\n"])
+        with self.app.tap.calling(lambda name: next(replies, None) if b"SAVE" in name else None):
+            self.assertIsNone(browser.user)
+        self.assertEqual((browser.user, len(self.handles())), (self.name, 1))
+
+    def test_unlinked_cookie_waits_at_the_session_limit(self) -> None:
+        self.policy("max", 1, "on-limit", "reject")
+        for app in self.app, self.variant("immediate+migrating"), self.variant("fixed-id"):
+            self.name, visitor = self.place.new_user(), self.anonymous(app)
+            laptop = self.unlinked().copy(app)
+            visitor.other_cookies = self.unlinked().other_cookies
+            phone = self.login()
+            for _ in range(2):
+                self.assertEqual((laptop.user, visitor.user), (None, None))
+            phone.get("/logout")
+            self.assertEqual(laptop.user, self.name)
+
+    def test_full_memory_leaves_a_visitor_and_allows_a_logout(self) -> None:
+        waiting, leaving = restarted(self.remembered()), restarted(self.remembered())
+        running, ending_others = self.remembered(), self.remembered()
+        copy = restarted(ending_others)
+        with self.full_memory():
+            self.assertIsNone(waiting.user)
+            self.assertEqual([each.status("/sign-out") for each in (leaving, running)], [302] * 2)
+        self.assertEqual(len(self.handles()), 2)
+        with self.full_memory():
+            ending_others.get("/end-others")
+        self.assertEqual((copy.user, ending_others.user), (None, self.name))
+
+    def test_browser_stays_remembered_until_the_same_date_but_its_copies_end(self) -> None:
+        migrating = self.variant("immediate+migrating")
+        for name, act in {
+                "login": lambda browser: sign_in(browser, self.name),
+                "login without a session": lambda browser: sign_in(restart(browser), self.name),
+                "new session": lambda browser: calls(browser, ["invalidate"], ["login", self.name]),
+                "other devices": lambda browser: browser.get("/end-others"),
+                "resumed": lambda browser: restart(browser).get("/end-others"),
+                "reset": lambda browser: browser.get("/reset", user=self.name)}.items():
+            for app in self.app, migrating:
+                with self.subTest(name, migrating=app is migrating):
+                    self.name = self.place.new_user()
+                    browser = self.remembered(app)
+                    self.place.call("SESSION.REMEMBER", id_of(browser), 5000,
+                                    "SECRET", self.secret_of(browser))
+                    end, thief = self.end_of_secret(), restarted(browser)
+                    act(browser)
+                    # Each use extends a persistent cookie.
+                    if name != "resumed" or "signed" in self.client:
+                        self.assertAlmostEqual(self.end_of_secret(), end, delta=3000)
+                    self.assertEqual((thief.user, browser.user), (None, self.name))
+                    self.assertEqual((restarted(browser).user, len(self.handles())), (self.name, 1))
+
+    def test_login_keeps_no_cookie_of_an_ended_device_or_another_user(self) -> None:
+        browser = self.remembered()
+        self.place.call("SESSION.DESTROY", id_of(browser))
+        sign_in(browser, self.name)
+        self.assertIsNone(restarted(browser).user)
+        for browser in self.remembered(), restarted(self.remembered()):
+            sign_in(browser, self.place.new_user())
+            self.assertIsNone(restarted(browser).user)
+        self.assertEqual(len(self.handles()), 1)
+
+    def test_other_devices_can_be_ended_with_a_double_click(self) -> None:
+        first = self.remembered()
+        second = first.copy()
+        for each in first, second:
+            each.get("/end-others")
+        self.assertEqual(first.other_cookies, second.other_cookies)
+        self.assertEqual(restarted(second).user, self.name)
+
+    def test_rejected_cookie_ends_only_a_timed_out_device(self) -> None:
+        sleeping, running = self.remembered(), self.remembered()
+        self.time_out(sleeping)
+        self.make_spring_reject_cookies()
+        self.assertEqual((sleeping.user, restarted(running).user), (None, None))
+        self.assertEqual((running.user, len(self.handles())), (self.name, 1))
+        self.time_out(running)
+        self.assertEqual(self.handles(), [])
+
+    def test_outage_of_the_users_database_is_no_rejection(self) -> None:
+        browser = self.remembered()
+        self.time_out(browser)
+        self.set_password("")
+        self.assertEqual(browser.status("/me"), 500)
+        self.set_password("secret")
+        self.assertEqual(browser.user, self.name)
+
+    def test_mistyped_password_leaves_a_running_session(self) -> None:
+        browser = self.remembered()
+        sign_in(restarted(browser), self.name, password="wrong")
+        self.assertEqual((browser.user, restarted(browser).user), (self.name, None))
+
+    def test_deleted_cookie_ends_with_a_server_that_lacks_keep(self) -> None:
+        browser = self.remembered()
+        error = b"-ERR wrong number of arguments for 'session.forget' command\r\n"
+        with self.app.tap.calling({b"SESSION.FORGET": error}.get):
+            self.assertEqual(sign_in(browser.copy(), self.name, password="wrong"), "/sign-in?error")
+        self.assertEqual((browser.user, restarted(browser).user), (self.name, None))
+
+    def test_timed_out_device_is_listed_and_can_be_ended(self) -> None:
+        admin = Browser(self.app)
+        for end in ["ExpireAll"], ["SetOthers", {CONTEXT: None}]:
+            browser = self.remembered()
+            self.time_out(browser)
+            self.assertEqual(calls(admin, ["ShowTimedOut", self.name]), [[self.name]])
+            calls(admin, ["RoleOfOthers", self.name, "GUEST"], [end[0], self.name, *end[1:]])
+            self.assertEqual((browser.user, self.handles()), (None, []))
+
+    def test_logout_through_a_listing_outlasts_the_sessions_fields(self) -> None:
+        browser = self.remembered()
+        calls(Browser(self.app), ["SetOthers", self.name, {CONTEXT: None}])
+        self.place.call("SESSION.SAVE", NAMESPACE, id_of(browser), "IDLE", 1)
+        wait_for(lambda: not self.place.call("SESSION.GET", id_of(browser), "NOTOUCH"))
+        self.assertEqual((browser.user, self.handles()), (None, []))
+
+    def test_hosts_that_share_only_the_remember_cookie_keep_their_sessions(self) -> None:
+        app = self.variant("hosts", **DOMAIN)
+        logged = len(app.log())
+        # The second cookie is linked, like one from before the cookie had a domain.
+        for www in self.remembered(app), self.remembered().copy(app):
+            www.get("/set", key="cart", value="3")
+            other = restarted(www)
+            self.assertEqual((other.user, www.sees("cart")), (self.name, (self.name, "3")))
+            self.assertEqual(restarted(other).user, self.name)
+        self.assertEqual(app.log()[logged:].count("hosts share it"), 1)
+        ended = self.remembered()
+        ended.copy().get("/logout")
+        self.assertIsNone(restarted(ended, app).user)
+
+    def test_hosts_with_different_session_cookies_keep_their_sessions(self) -> None:
+        settings = DOMAIN | {"server.servlet.session.cookie.domain": "shop.test"}
+        app = self.variant("hosts", **settings)
+        settings["server.servlet.session.cookie.name"] = "HELP"
+        for namespace in NAMESPACE, "help":
+            host = self.variant("hosts", **settings, **{"cloakroom.session.namespace": namespace})
+            www = self.remembered(app)
+            www.get("/set", key="cart", value="3")
+            self.assertEqual((www.copy(host).user, www.sees("cart")), (self.name, (self.name, "3")))
+        www = self.remembered(app)
+        www.copy().get("/logout")
+        self.assertIsNone(www.user, "hosts that share their session still link the cookie")
 
     def test_cookie_is_linked_if_the_application_calls_the_services(self) -> None:
         browser = Browser(self.variant("own-login"))
@@ -190,6 +377,16 @@ class Cases:
 
 class Signed(Cases, ShopCase):
     client = "lettuce+signed"
+
+    def make_spring_reject_cookies(self) -> None:
+        self.set_password("another")
+
+    def test_computers_with_equal_unlinked_cookies_get_a_session_each(self) -> None:
+        laptop = self.unlinked()
+        phone, desktop = laptop.copy(), laptop.copy()
+        phone.agent, desktop.other_cookies["theme"] = "Another", "theme=dark"
+        self.assertEqual([each.user for each in (laptop, phone, desktop)], [self.name] * 3)
+        self.assertEqual(len(self.handles()), 3)
 
     def test_cookie_keeps_the_applications_attributes(self) -> None:
         line, = (line for _, line in self.remembered().headers if line.startswith(COOKIE))
@@ -246,6 +443,18 @@ class Signed(Cases, ShopCase):
 class Persistent(Cases, ShopCase):
     client = "jedis+persistent"
 
+    def make_spring_reject_cookies(self) -> None:
+        self.login().status("/sign-out")
+
+    def test_name_and_handle_end_no_device(self) -> None:
+        browser = self.remembered()
+        self.time_out(browser)
+        series, token = tokens_of(browser)
+        forged = with_tokens(self.app, ["x" + series, token[:16] + "A" * 16 + token[32:]])
+        self.assertIsNone(forged.copy().user)
+        forged.status("/sign-out")
+        self.assertEqual(browser.user, self.name)
+
     def test_secret_cannot_be_removed(self) -> None:
         series, token = tokens_of(self.remembered())
         thief = with_tokens(self.app, [series, token.partition(".")[2]])
@@ -257,11 +466,3 @@ class Persistent(Cases, ShopCase):
         before = self.end_of_secret()
         self.assertEqual(restarted(browser).user, self.name)
         self.assertGreater(self.end_of_secret(), before + 86400_000)
-
-    def secret_of(self, browser: Browser) -> bytes:
-        with self.app.tap.calling({b"SESSION.RESUME": b"-ERR out of order\r\n"}.get):
-            restarted(browser).status("/me")
-        return self.app.tap.last[b"SESSION.RESUME"][2]
-
-    def end_of_secret(self) -> int:
-        return named(self.place.call("SESSION.LIST", NAMESPACE, self.name)[1][0])["remembered"]

@@ -1,11 +1,12 @@
 """Tests Spring Security's form login and session limit."""
 
+import hashlib
 import json
 
 from apps import NAMESPACE, Browser
 from cases import named
 from on_disk import wait_for
-from shop import ShopCase, calls, id_of, sign_in
+from shop import ShopCase, calls, id_of, sign_in, with_id
 
 FAILED = "/sign-in?error"
 
@@ -24,6 +25,21 @@ class Security(ShopCase):
         self.assertIn(b"has been expired", second.receive(second.send("/me"))[1])
         self.assertEqual([each.user for each in (first, second, third)],
                          [self.name, None, self.name])
+
+    def test_page_with_the_id_from_before_a_login_starts_a_session(self) -> None:
+        for app in self.app, self.other_app("lettuce+immediate"):
+            browser = self.anonymous(app)
+            page, poll, socket = browser.copy(), browser.copy(), browser.copy()
+            poll.own_headers = {"Accept": "application/json"}
+            socket.own_headers = {"Upgrade": "websocket"}
+            marker = hashlib.sha256(f"{NAMESPACE}\0{id_of(browser)}".encode()).hexdigest()
+            sign_in(browser, self.name)
+            intruder = with_id(app, "~login:" + marker)
+            intruder.get("/logout")
+            for each in page, poll, socket:
+                each.get("/set", key="lang", value="de")
+            self.assertEqual([each.got_cookie for each in (page, poll, socket)],
+                             [True, False, False])
 
     def test_session_limit_rejects_a_login_even_with_stable_listed_ids(self) -> None:
         app = self.other_app("jedis+limit+prevent",
@@ -49,8 +65,9 @@ class Security(ShopCase):
         self.policy("anon-unread", 60)
         self.login()
         calls(Browser(self.app), ["ExpireAll", self.name])
-        notice, = map(named, self.place.call("SESSION.SCAN", NAMESPACE)[1])
-        self.assertGreater(notice["deadline"] - notice["created"], 60_000)
+        # The other session is the login's marker.
+        sessions = map(named, self.place.call("SESSION.SCAN", NAMESPACE)[1])
+        self.assertGreater(max(each["deadline"] - each["created"] for each in sessions), 60_000)
 
     def test_expire_now_lets_the_browser_log_in_again_at_once(self) -> None:
         browser = self.login()

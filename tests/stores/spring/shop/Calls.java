@@ -198,6 +198,11 @@ class Calls {
         remove.forEach(set::remove);
         return ((CloakroomSessionRepository) sessions).updateAllDevices(first, set, remove);
       }
+      case "ShowTimedOut" -> {
+        return sessions.findByPrincipalName(first).values().stream().filter(Session::isExpired)
+            .map(session -> session.<SecurityContextImpl>getAttribute(SPRING_SECURITY_CONTEXT_KEY))
+            .map(context -> context.getAuthentication().getName()).toList();
+      }
       case "Show" -> {
         return sessions.findByPrincipalName(first).values().stream()
             .map(each -> new TreeSet<>(each.getAttributeNames()) + " " + each.getAttribute("cart")

@@ -6,6 +6,8 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.util.Date;
 import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
@@ -33,22 +35,49 @@ class Remembering {
     @Override
     public synchronized void updateToken(String series, String token, Date used) {
       Assert.isTrue(token.length() <= 64, "the token is too long");
+      Assert.isTrue(series.length() <= 64, "the series is too long");
       super.updateToken(series, token, used);
     }
   };
 
+  private static final Map<String, String> PASSWORDS = new ConcurrentHashMap<>();
+
+  /** An empty password stands for an outage of the users' database. */
+  static String passwordOf(String user) {
+    String password = PASSWORDS.getOrDefault(user, "secret");
+    Assert.state(!password.isEmpty(), "the database is down");
+    return password;
+  }
+
+  /** Changes the database without telling the session store. */
+  @RestController
+  static class Database {
+    @GetMapping("/set-password")
+    Object setPassword(String user, String password) {
+      PASSWORDS.put(user, password);
+      return Map.of();
+    }
+  }
+
   @Bean
   @ConditionalOnProperty("shop.signed")
-  RememberMeServices signed(UserDetailsService users) {
+  RememberMeServices signed(UserDetailsService users, @Value("${shop.domain:}") String domain) {
     var services = new TokenBasedRememberMeServices(KEY, users) {};
+    if (!domain.isEmpty()) {
+      services.setCookieDomain(domain);
+    }
     services.setCookieCustomizer(cookie -> cookie.setAttribute("SameSite", "Strict"));
     return services;
   }
 
   @Bean
   @ConditionalOnProperty("shop.persistent")
-  RememberMeServices persistent(UserDetailsService users) {
-    return new PersistentTokenBasedRememberMeServices(KEY, users, TOKENS);
+  RememberMeServices persistent(UserDetailsService users, @Value("${shop.domain:}") String domain) {
+    var services = new PersistentTokenBasedRememberMeServices(KEY, users, TOKENS);
+    if (!domain.isEmpty()) {
+      services.setCookieCustomizer(cookie -> cookie.setDomain(domain));
+    }
+    return services;
   }
 
   @Bean

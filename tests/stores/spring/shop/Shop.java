@@ -50,7 +50,8 @@ import org.springframework.session.web.http.SessionRepositoryFilter;
 class Shop {
   @Bean
   UserDetailsService users() {
-    return name -> User.withUsername(name).password("{noop}secret").roles("USER").build();
+    return name -> User.withUsername(name).password("{noop}" + Remembering.passwordOf(name))
+        .roles("USER").build();
   }
 
   @Bean
@@ -66,6 +67,9 @@ class Shop {
     }
     if (settings.containsProperty("shop.migrating")) {
       http.sessionManagement(sessions -> sessions.sessionFixation(way -> way.migrateSession()));
+    }
+    if (settings.containsProperty("shop.fixed-id")) {
+      http.sessionManagement(sessions -> sessions.sessionFixation(way -> way.none()));
     }
     if (settings.containsProperty("shop.limit")) {
       http.sessionManagement(sessions -> sessions

@@ -15,4 +15,8 @@ record Backend(
   Logouts logouts() {
     return new Logouts(this);
   }
+
+  LoginMarkers loginMarkers() {
+    return new LoginMarkers(records.commands());
+  }
 }

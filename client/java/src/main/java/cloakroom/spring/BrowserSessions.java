@@ -1,9 +1,13 @@
 package cloakroom.spring;
 
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import org.springframework.session.Session;
 import org.springframework.session.SessionRepository;
+import org.springframework.session.web.http.HttpSessionIdResolver;
 import org.springframework.util.Assert;
 
 /**
@@ -16,7 +20,7 @@ import org.springframework.util.Assert;
 record BrowserSessions(Backend backend, CloakroomSessionRepository repository, boolean usesCookies)
     implements SessionRepository<Session> {
   /** For how long requests may arrive that left the browser before it got a new id. */
-  private static final Duration LATE_FOR = Duration.ofSeconds(10);
+  static final Duration LATE_FOR = Duration.ofSeconds(10);
 
   @Override
   public Session createSession() {
@@ -90,6 +94,7 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
       backend.records().reportReuse(id);
     } else if (requestState.ownSession == null) {
       requestState.cookieId = RequestState.CookieId.REPLACED;
+      requestState.replacedCookieId = usesCookies ? id : null;
     }
   }
 
@@ -107,6 +112,10 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
     if (requestState.ownSession == null) {
       requestState.ownSession = session;
       requestState.cookieId = RequestState.CookieId.USABLE;
+      requestState.replacedCookieId = null;
+      if (usesCookies && !stored.hasUser()) {
+        requestState.anonymousCookieId = stored.id();
+      }
     }
     if (stored.hasPendingChange()) {
       // A logout or timeout change was saved through a session listing. Apply it now, before its
@@ -114,5 +123,33 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
       session.save();
     }
     return session;
+  }
+
+  /**
+   * Upholds the rule "a late response keeps the newer cookie". While a request runs, another one
+   * may log the browser in, and give it a new cookie. The first request's response arrives
+   * afterwards, so it must neither set a cookie for a session that it could not save, nor delete
+   * the new cookie.
+   */
+  record GuardedIdResolver(HttpSessionIdResolver resolver) implements HttpSessionIdResolver {
+    @Override
+    public List<String> resolveSessionIds(HttpServletRequest request) {
+      return resolver.resolveSessionIds(request);
+    }
+
+    @Override
+    public void setSessionId(HttpServletRequest request, HttpServletResponse response, String id) {
+      CloakroomSession own = RequestState.current().ownSession;
+      if (own == null || !own.wasSaveDropped()) {
+        resolver.setSessionId(request, response, id);
+      }
+    }
+
+    @Override
+    public void expireSession(HttpServletRequest request, HttpServletResponse response) {
+      if (RequestState.current().cookieId == RequestState.CookieId.USABLE) {
+        resolver.expireSession(request, response);
+      }
+    }
   }
 }

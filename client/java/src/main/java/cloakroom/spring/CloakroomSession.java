@@ -116,6 +116,9 @@ final class CloakroomSession implements Session {
   @Override
   public void setAttribute(String name, Object value) {
     attributes.set(name, value);
+    if (isOwn() && requestState.rememberedLogin != null && Security.CONTEXT.equals(name)) {
+      requestState.rememberedLogin.store(this);
+    }
     saveIfImmediate();
   }
 
@@ -177,8 +180,7 @@ final class CloakroomSession implements Session {
   }
 
   void saveIfUserChanged() {
-    Set<String> assigned = attributes.assigned();
-    if (!assigned.isEmpty() && !userAfter(assigned).equals(stored.user())) {
+    if (changesUser()) {
       saveEarly();
     }
   }
@@ -197,6 +199,12 @@ final class CloakroomSession implements Session {
   /** Whether the session has a user once its changes are saved. */
   boolean willHaveUser() {
     return !userAfter(attributes.assigned()).isEmpty();
+  }
+
+  /** Whether the unsaved changes give the session another user, or none. */
+  boolean changesUser() {
+    Set<String> assigned = attributes.assigned();
+    return !assigned.isEmpty() && !userAfter(assigned).equals(stored.user());
   }
 
   /** Returns the session's user once these fields have changed, or an empty string. */
@@ -319,6 +327,11 @@ final class CloakroomSession implements Session {
     if (timing == Saver.Timing.REGULAR) {
       attributes.clearAssigned();
     }
+  }
+
+  /** Makes the next save send a command even without changes, and so notice an ended session. */
+  void extendAtNextSave() {
+    needsExtending = true;
   }
 
   void markEndedElsewhere() {

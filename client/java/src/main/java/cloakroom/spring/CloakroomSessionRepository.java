@@ -214,7 +214,10 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     return count > 0;
   }
 
-  /** Logs out the user's devices except that of this request, and returns how many. */
+  /**
+   * Logs out the user's devices except that of this request, and returns how many. Copies of this
+   * browser's remember cookie end too, so the response sets a new one.
+   */
   public long endOtherDevices(String user) {
     RequestState requestState = RequestState.current();
     Assert.state(requestState.ownSession != null,
@@ -223,9 +226,10 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     if (ownHandle == null) {
       return endAllDevices(user);
     }
+    backend.rememberedDevices().keepCookiesAtRevocation(requestState);
     long count = records.revoke(userOf(user), "ALL", "EXCEPTHANDLE", ownHandle);
     finishRevocation(user);
-    backend.rememberedDevices().renewUnlinkedCookies(requestState);
+    backend.rememberedDevices().replaceOwnSecret(requestState);
     return count;
   }
 

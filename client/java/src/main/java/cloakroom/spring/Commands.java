@@ -56,6 +56,11 @@ record Commands(RedisConnectionFactory factory, String namespace) {
     return send(name, ROUTE_BY_FIRST, List.of(token, Arrays.asList(args), "NS", namespace));
   }
 
+  /** Sends a session command on a token, in whichever namespace that is. */
+  Reply onTokenOfAnyNamespace(String name, String token, Object... args) {
+    return send(name, ROUTE_BY_FIRST, List.of(token, Arrays.asList(args)));
+  }
+
   /** Sends a session command whose first argument is the namespace, routed by {@code key}. */
   Reply inNamespace(String name, String key, Object... args) {
     return send(name, ROUTE_BY_SECOND, List.of(namespace, key, Arrays.asList(args)));

@@ -95,6 +95,25 @@ final class Compat {
     }
   }
 
+  /** Whether FORGET has failed because the server, or one of its nodes, is too old for KEEP. */
+  static boolean rejectsKeep(DataAccessException error) {
+    return isUnavailable(error)
+        || Commands.messageOf(error).matches("(?s)ERR (wrong number of arg|.* on all nodes).*");
+  }
+
+  /**
+   * Ends the secret of a deleted cookie on a 0.6.0 server, which lacks FORGET with KEEP. That
+   * server can spare a running session only if it is the request's own.
+   */
+  static void endSecretWithoutKeep(RememberedDevices devices, String secret) {
+    RequestState requestState = RequestState.current();
+    if (requestState.ownsSecret(secret)) {
+      devices.endOwnSecret(requestState);
+    } else {
+      devices.endDevice(secret);
+    }
+  }
+
   /** Whether a command has failed because a 0.4.0 server or cluster node lacks AUTHAGE. */
   static boolean rejectsAuthAge(RuntimeException error, List<Object> args) {
     return AuthAge.indexIn(args) >= 0

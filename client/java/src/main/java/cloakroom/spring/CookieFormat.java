@@ -6,6 +6,7 @@ import jakarta.servlet.http.Cookie;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.lang.reflect.Method;
+import java.security.MessageDigest;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.HashMap;
@@ -64,11 +65,20 @@ abstract sealed class CookieFormat permits SignedCookies, PersistentCookies {
   /** Returns null if Spring rejects these tokens. */
   abstract RememberCookie parse(String[] tokens);
 
+  /** Returns the secret in the tokens, even if Spring rejects them, or null. */
+  abstract String uncheckedSecretIn(String[] tokens);
+
+  /** Returns for how many seconds Spring will accept the cookie. It is 0 or less if it does not. */
+  abstract long secondsLeft(RememberCookie cookie);
+
   /** Returns tokens that Spring will accept, and that carry the cookie's secret if it has one. */
   abstract String[] issueTokens(RememberCookie cookie);
 
   /** Lets Spring verify the request's cookie, and set a new one if it is valid. */
   abstract void renew(HttpServletRequest request, HttpServletResponse response);
+
+  /** Adjusts the services, once, before they issue linked cookies. */
+  void prepareServices() {}
 
   /** Whether the secret of a session with this user fits into the cookie. */
   boolean canCarrySecretOf(String user, RememberCookie cookie) {
@@ -82,6 +92,19 @@ abstract sealed class CookieFormat permits SignedCookies, PersistentCookies {
   final RememberCookie read(HttpServletRequest request) {
     String value = call("extractRememberMeCookie", request);
     return value == null ? null : decode(value);
+  }
+
+  /**
+   * Returns the secret in the request's cookie, or null. The cookie may be invalid, so the secret
+   * serves only to end its device. The server checks it, and a name or a handle is not enough.
+   */
+  final String secretOf(HttpServletRequest request) {
+    String value = call("extractRememberMeCookie", request);
+    try {
+      return value == null ? null : uncheckedSecretIn(call("decodeCookie", value));
+    } catch (InvalidCookieException | IllegalArgumentException malformed) {
+      return null;
+    }
   }
 
   /** Returns null if the value is empty or malformed. */
@@ -150,6 +173,11 @@ abstract sealed class CookieFormat permits SignedCookies, PersistentCookies {
       body = join(body, Records.userOf(username));
     }
     return Base64.getUrlEncoder().withoutPadding().encodeToString(body) + suffix;
+  }
+
+  /** Compares in constant time. */
+  static boolean isEqual(String one, String other) {
+    return MessageDigest.isEqual(one.getBytes(UTF_8), other.getBytes(UTF_8));
   }
 
   private static byte[] join(byte[] bytes, String text) {

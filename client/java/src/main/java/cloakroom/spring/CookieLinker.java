@@ -2,9 +2,9 @@ package cloakroom.spring;
 
 import jakarta.servlet.http.Cookie;
 import jakarta.servlet.http.HttpServletRequest;
-import jakarta.servlet.http.HttpServletResponse;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import org.springframework.dao.DataAccessException;
 
 /**
  * Links the cookies of one {@code RememberMeServices} to their devices when Spring writes them, and
@@ -13,21 +13,33 @@ import java.util.concurrent.ConcurrentHashMap;
 final class CookieLinker implements RememberedDevices.CookieSource {
   private final RememberedDevices devices;
   private final CookieFormat format;
+  private final SharedHosts hosts;
   private final Set<String> loggedWarnings = ConcurrentHashMap.newKeySet();
 
-  CookieLinker(RememberedDevices devices, CookieFormat format) {
+  CookieLinker(RememberedDevices devices, CookieFormat format, SharedHosts hosts) {
     this.devices = devices;
     this.format = format;
+    this.hosts = hosts;
   }
 
   /** Edits each cookie that the services are about to set, also if the application calls them. */
   void beforeCookieIsSet(Cookie outgoing) {
-    RememberCookie cookie = format.decode(outgoing.getValue());
-    if (cookie == null) {
-      return; // Spring is deleting the cookie.
-    }
     RequestState requestState = RequestState.current();
-    requestState.hasSetRememberCookie = true;
+    RememberCookie cookie = format.decode(outgoing.getValue());
+    if (cookie != null && !requestState.isSendingKeptCookie) {
+      edit(outgoing, cookie, requestState);
+    }
+    noteSent(requestState, outgoing.getValue());
+  }
+
+  /** The response's cookie takes the place of the request's, which is no longer to be kept. */
+  private void noteSent(RequestState requestState, String value) {
+    requestState.sentCookies.put(this, value);
+    requestState.keptCookies.remove(this);
+  }
+
+  private void edit(Cookie outgoing, RememberCookie cookie, RequestState requestState) {
+    requestState.keptCookies.remove(this);
     RememberedLogin login = requestState.rememberedLogin;
     boolean isFromRememberedLogin = login != null && cookie.username().equals(login.username());
     if (isFromRememberedLogin && login.isBeingVerified()) {
@@ -54,6 +66,12 @@ final class CookieLinker implements RememberedDevices.CookieSource {
     String user = own.stored().user();
     if (user.isEmpty() || !format.canCarrySecretOf(user, cookie)) {
       warnOnce("the session's principal name is not the name of the cookie's user");
+      format.rewrite(outgoing, cookie.withoutSecret().issuedNow());
+      return;
+    }
+    if (hosts.shareCookieOf(own.requestState())) {
+      warnOfSharedCookie();
+      endSecretOf(own.requestState().request(), () -> {});
       format.rewrite(outgoing, cookie.withoutSecret().issuedNow());
       return;
     }
@@ -88,50 +106,133 @@ final class CookieLinker implements RememberedDevices.CookieSource {
   }
 
   /**
-   * Ends the secret of the request's cookie, which Spring is about to delete, so that no copy of
-   * the cookie works. Its device ends too, unless that is the request's own session. Whether that
-   * one ends is up to Spring.
+   * Ends the device of the request's cookie at a logout. If that is the request's own session, only
+   * its secret ends, because whether the session ends is up to Spring.
    */
-  void unlinkCookie(HttpServletRequest request) {
-    String secret = secretOf(request);
+  void logOut(HttpServletRequest request) {
+    RequestState requestState = RequestState.current();
+    noteSent(requestState, "");
+    String secret = format.secretOf(request);
     if (secret == null) {
       return;
     }
-    ListedId device = Compat.ifAvailable(() -> devices.find(secret));
-    if (device == null) {
+    request.getSession(false); // This reads the request's own session, if nothing else has.
+    if (requestState.ownsSecret(secret)) {
+      devices.endSecret(secret, () -> endOwnSecretIfPossible(requestState));
+    } else {
+      endEarlierDevice(requestState);
+    }
+  }
+
+  /** A full server of 0.6.0 refuses this. The logout must go on, and usually ends the device. */
+  private void endOwnSecretIfPossible(RequestState requestState) {
+    try {
+      devices.endOwnSecret(requestState);
+    } catch (DataAccessException error) {
+      if (!RememberedDevices.isFull(error)) {
+        throw error;
+      }
+    }
+  }
+
+  @Override
+  public void endEarlierDevice(RequestState requestState) {
+    String secret = format.secretOf(requestState.request());
+    if (secret == null || requestState.ownsSecret(secret)) {
       return;
     }
-    request.getSession(false); // This reads the request's own session, if nothing else has.
-    RequestState requestState = RequestState.current();
-    if (requestState.isOwnDevice(device)) {
-      endSecret(requestState.ownSession);
+    if (hosts.shareCookieOf(requestState)) {
+      devices.endSecret(secret, () -> {}); // Its session may be that of another host.
     } else {
       devices.endDevice(secret);
     }
   }
 
-  /** Ends the secret of the request's own session, which goes on. */
-  void endSecret(CloakroomSession own) {
-    if (own.isLive()) {
-      devices.endSecret(own.stored().id());
+  /** Follows a failed login with a credential, after which Spring deletes the cookie. */
+  void unlinkAfterFailedLogin(HttpServletRequest request) {
+    RequestState requestState = RequestState.current();
+    noteSent(requestState, "");
+    endSecretOf(request, () -> {
+      request.getSession(false); // This reads the request's own session, if nothing else has.
+      if (!hosts.shareCookieOf(requestState)) {
+        Compat.endSecretWithoutKeep(devices, format.secretOf(request));
+      }
+    });
+  }
+
+  /** Follows the rejection of the cookie itself, after which its device cannot come back. */
+  void unlinkCookie(HttpServletRequest request) {
+    noteSent(RequestState.current(), "");
+    endSecretOf(request, () -> {});
+  }
+
+  /** Ends the secret of a cookie that the browser loses without a logout. It fails no request. */
+  private void endSecretOf(HttpServletRequest request, Runnable withoutKeep) {
+    try {
+      String secret = format.secretOf(request);
+      if (secret != null) {
+        devices.endSecret(secret, withoutKeep);
+      }
+    } catch (DataAccessException error) {
+      RememberMe.LOG.warn("Cannot end the secret of a deleted \"remember me\" cookie: "
+          + Commands.messageOf(error));
     }
   }
 
   @Override
-  public String secretOf(HttpServletRequest request) {
-    RememberCookie cookie = format.read(request);
-    return cookie == null ? null : cookie.secret();
+  public RememberCookie currentCookie(RequestState requestState) {
+    String sent = requestState.sentCookies.get(this);
+    return sent == null ? format.read(requestState.request()) : format.decode(sent);
   }
 
   @Override
-  public void renewIfUnlinked(HttpServletRequest request, HttpServletResponse response) {
-    RememberCookie cookie = format.read(request);
-    if (cookie == null || cookie.isLinked()) {
-      return;
+  public boolean relink(RequestState requestState, RememberCookie kept) {
+    CloakroomSession own = requestState.ownSession;
+    if (!Security.isLoggedInAs(own, kept.username())) {
+      return false;
     }
-    if (Security.isLoggedInAs(RequestState.current().ownSession, cookie.username())) {
-      format.renew(request, response);
+    RememberCookie cookie = kept.lastingAtMost(format.secondsLeft(kept));
+    if (cookie.seconds() <= 0) {
+      return false; // Spring no longer accepts it, as a signed one after a password change.
     }
+    if (!format.canCarrySecretOf(own.stored().user(), cookie)
+        || hosts.shareCookieOf(requestState)) {
+      return renewUnlinked(requestState);
+    }
+    return Compat.ifAvailable(
+        () -> sendWithNewSecret(requestState, cookie), () -> renewUnlinked(requestState));
+  }
+
+  private boolean sendWithNewSecret(RequestState requestState, RememberCookie cookie) {
+    String id = requestState.ownSession.stored().id();
+    String secret = devices.rememberAnew(id, cookie.seconds(), cookie.secret());
+    if (secret == null) {
+      return false;
+    }
+    RememberCookie linked = cookie.withTokens(format.issueTokens(cookie.withSecret(secret)));
+    requestState.isSendingKeptCookie = true;
+    try {
+      format.send(linked, requestState.request(), requestState.response());
+    } finally {
+      requestState.isSendingKeptCookie = false;
+    }
+    return true;
+  }
+
+  /**
+   * Lets Spring replace a cookie that cannot be linked, because only one with a new date passes the
+   * revocation. Returns false, as the device gets no new secret.
+   */
+  private boolean renewUnlinked(RequestState requestState) {
+    if (!requestState.sentCookies.containsKey(this)) {
+      format.renew(requestState.request(), requestState.response());
+    }
+    return false;
+  }
+
+  void warnOfSharedCookie() {
+    warnOnce("hosts share it, but have a session each. Give the session's cookie the same domain "
+        + "and one name on all hosts, or the \"remember me\" cookie no domain");
   }
 
   private void warnOnce(String reason) {

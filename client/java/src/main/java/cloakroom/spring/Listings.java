@@ -122,7 +122,8 @@ final class Listings {
     Map<String, Session> sessions = new LinkedHashMap<>();
     byId.forEach((id, device) -> {
       Session session = read(new ListedId(user, device.handle()), id, name);
-      if (session != null) {
+      // A service without remember cookies also lists the timed-out devices of other services.
+      if (session != null && !(session.isExpired() && isCalledBy(SESSION_LIMIT))) {
         sessions.put(id, session);
       }
     });
@@ -136,7 +137,16 @@ final class Listings {
       return null;
     }
     var session = CloakroomSession.named(backend, stored, name);
-    return session.hasPendingLogout() ? null : session;
+    if (session.hasPendingLogout()) {
+      return null;
+    }
+    boolean isTimedOutDevice = backend.rememberedDevices().isUsed() && session.isExpired();
+    if (isTimedOutDevice && !stored.fields().containsKey(Security.CONTEXT)) {
+      // Applications expect a security context in each session that they find by its user.
+      byte[] context = backend.serializer().serialize(Security.unauthenticatedContext(name));
+      session.setStored(stored.withChanges(Map.of(Security.CONTEXT, context)));
+    }
+    return session;
   }
 
   /** Falls back to stubs, with one warning, if SESSION.READ is unavailable. */

@@ -82,6 +82,7 @@ record Logouts(Backend backend) {
     LongSupplier command = () -> backend.records().revoke(user, "ALL");
     boolean includesOwn = RequestState.current().ownHandleOf(user) != null;
     if (includesOwn) {
+      backend.rememberedDevices().keepCookiesAtRevocation(RequestState.current());
       return revokeOwnSession(command);
     }
     return command.getAsLong();
@@ -100,7 +101,8 @@ record Logouts(Backend backend) {
    *
    * <p>The request may go on to copy the session's data, login included, into a new session. So a
    * user's session is read one last time, and the copy gets its concurrent changes. If the login
-   * turns out to have ended already, {@link Saver} drops the copy.
+   * turns out to have ended already, {@link Saver} drops the copy. The remember cookie, which
+   * ends with the session, is kept for the copy too.
    */
   private long endOwnSession(LongSupplier command) {
     RequestState requestState = RequestState.current();
@@ -109,6 +111,7 @@ record Logouts(Backend backend) {
     if (!own.stored().hasUser() || own.wasEndedByItsRequest()) {
       return command.getAsLong();
     }
+    backend.rememberedDevices().keepCookies(requestState);
     Reread previous = tryReread(own.stored());
     if (previous != null) {
       previous.updated().addAll(requestState.updatedElsewhere);

@@ -1,5 +1,7 @@
 package cloakroom.spring;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.util.Base64;
@@ -17,17 +19,30 @@ import org.springframework.security.web.authentication.rememberme.PersistentToke
  * The cookies of {@code PersistentTokenBasedRememberMeServices}: {@code series:token}. The secret
  * and a dot precede Spring's random token. Spring compares the whole token with its database, so
  * the secret can be neither removed nor replaced.
+ *
+ * <p>The token has no room for the user's name, which is part of the secret. Spring's database has
+ * it, but a logout on another device deletes all of her rows. So that the rejected cookie can still
+ * end its device, the series ends with a dot and the name, if that fits.
  */
 final class PersistentCookies extends CookieFormat {
   // The positions of the cookie's parts.
   private static final int SERIES = 0;
   private static final int TOKEN = 1;
 
+  private static final int SECRET_CHARS = 42;
   private static final Pattern LINKED_TOKEN =
-      Pattern.compile("(?<secret>[\\w-]{42})\\.(?<random>.*)");
+      Pattern.compile("(?<secret>[\\w-]{" + SECRET_CHARS + "})\\.(?<random>.*)");
 
   /** The width of the column in Spring's schema. The random token is cut to fit. */
   private static final int TOKEN_CHARS_MAX = 64;
+
+  private static final int SERIES_BYTES_MAX = 64;
+
+  /** How much of Spring's random series stays at least, beside the user's name: 96 bits. */
+  private static final int RANDOM_SERIES_CHARS_MIN = 16;
+
+  /** A series as Spring generates it. One of another form may have a column of another type. */
+  private static final Pattern USUAL_SERIES = Pattern.compile("[A-Za-z0-9+/]{22}==");
 
   private final PersistentTokenRepository repository;
 
@@ -35,6 +50,11 @@ final class PersistentCookies extends CookieFormat {
     super(services);
     repository = (PersistentTokenRepository)
         new DirectFieldAccessor(services).getPropertyValue("tokenRepository");
+  }
+
+  @Override
+  void prepareServices() {
+    new DirectFieldAccessor(services).setPropertyValue("tokenRepository", new NamingRepository());
   }
 
   @Override
@@ -49,6 +69,36 @@ final class PersistentCookies extends CookieFormat {
     String username = row.getUsername();
     String secret = secretIn(tokens[TOKEN], username);
     return new RememberCookie(tokens, username, secret, row.getDate().getTime(), validity());
+  }
+
+  @Override
+  String uncheckedSecretIn(String[] tokens) {
+    if (tokens.length != 2) {
+      return null;
+    }
+    RememberCookie known = parse(tokens);
+    if (known != null) {
+      return known.secret();
+    }
+    int dotAt = tokens[SERIES].indexOf('.');
+    return dotAt < 0 ? null : secretIn(tokens[TOKEN], tokens[SERIES].substring(dotAt + 1));
+  }
+
+  /** Ignores the secret, which the first request of a double click may have replaced. */
+  @Override
+  long secondsLeft(RememberCookie cookie) {
+    PersistentRememberMeToken row = repository.getTokenForSeries(cookie.tokens()[SERIES]);
+    if (row == null || !isEqual(stableRandomPartOf(row.getTokenValue()),
+        stableRandomPartOf(cookie.tokens()[TOKEN]))) {
+      return 0;
+    }
+    return validity() - (System.currentTimeMillis() - row.getDate().getTime()) / 1000;
+  }
+
+  /** Returns as much of the random part as a linked token has room for. */
+  private static String stableRandomPartOf(String token) {
+    String random = randomPartOf(token);
+    return random.substring(0, Math.min(random.length(), TOKEN_CHARS_MAX - SECRET_CHARS - 1));
   }
 
   /** Returns null if the token is that of an unlinked cookie. */
@@ -97,5 +147,36 @@ final class PersistentCookies extends CookieFormat {
   @Override
   boolean canCarrySecretOf(String user, RememberCookie cookie) {
     return user.equals(Records.userOf(cookie.username()));
+  }
+
+  /** The application's repository, but a new series gets its user's name. */
+  private final class NamingRepository implements PersistentTokenRepository {
+    @Override
+    public void createNewToken(PersistentRememberMeToken row) {
+      String series = row.getSeries();
+      String suffix = "." + row.getUsername();
+      int room = SERIES_BYTES_MAX - suffix.getBytes(UTF_8).length;
+      if (room >= RANDOM_SERIES_CHARS_MIN && USUAL_SERIES.matcher(series).matches()) {
+        String named = series.substring(0, Math.min(series.length(), room)) + suffix;
+        // Spring makes the cookie from this same object.
+        new DirectFieldAccessor(row).setPropertyValue("series", named);
+      }
+      repository.createNewToken(row);
+    }
+
+    @Override
+    public void updateToken(String series, String token, Date used) {
+      repository.updateToken(series, token, used);
+    }
+
+    @Override
+    public PersistentRememberMeToken getTokenForSeries(String series) {
+      return repository.getTokenForSeries(series);
+    }
+
+    @Override
+    public void removeUserTokens(String username) {
+      repository.removeUserTokens(username);
+    }
   }
 }

@@ -27,6 +27,9 @@ final class Records {
   /** The prefix that pads a short session id to the minimum token length. */
   private static final String PADDING = "short-spring-session-id:";
 
+  /** The name of the meta value that {@link #logoutMeta} sets. */
+  private static final String LOGGED_OUT = "logged-out";
+
   private static final int ROTATE_ATTEMPTS_MAX = 50;
   private static final int USER_BYTES_MAX = 1024;
 
@@ -63,8 +66,10 @@ final class Records {
     return Base64.getUrlEncoder().encodeToString(sha256(name)).substring(0, TOKEN_LENGTH_MIN - 1);
   }
 
+  /** Pads an id that is too short, or that would otherwise open a login marker. */
   static String tokenOf(String id) {
-    return id.length() < TOKEN_LENGTH_MIN ? PADDING + id : id;
+    boolean needsPadding = id.length() < TOKEN_LENGTH_MIN || id.startsWith(LoginMarkers.PREFIX);
+    return needsPadding ? PADDING + id : id;
   }
 
   static String idOf(String token) {
@@ -93,6 +98,14 @@ final class Records {
   /** Builds an option of the form {@code OPTION n item...}, or nothing if there are no items. */
   static List<Object> counted(String option, List<Object> items) {
     return items.isEmpty() ? List.of() : List.of(option, items.size(), items);
+  }
+
+  /**
+   * Builds the option that notes a pending logout in the meta too. If the session times out before
+   * its browser returns, it loses its fields, and its remember cookie must still not resume it.
+   */
+  static List<Object> logoutMeta(String handle) {
+    return List.of("META", 1, LOGGED_OUT, handle);
   }
 
   /**
@@ -143,7 +156,26 @@ final class Records {
   /** Reads a session by its handle, and returns it under the given id, or null if not found. */
   Stored read(ListedId listed, String id) {
     Reply reply = commands.inNamespace("READ", listed.user(), listed.handle());
-    return liveSessionOf(id, reply);
+    Stored stored = liveSessionOf(id, reply);
+    if (stored == null || !stored.fields().isEmpty()) {
+      return stored;
+    }
+    return timedOutDevice(stored, reply.map());
+  }
+
+  /**
+   * A timed-out device has no fields. This gives it those for its times, so that Spring sees an
+   * expired session. If it has a pending logout, this ends it and returns null.
+   */
+  private Stored timedOutDevice(Stored stored, Map<String, Reply> named) {
+    if (stored.handle().equals(Device.meta(named, LOGGED_OUT))) {
+      revoke(stored.user(), "HANDLE", 1, stored.handle());
+      return null;
+    }
+    long seconds = Duration.between(stored.seen(), named.get("deadline").time()).toSeconds();
+    return stored.withFields(Map.of(
+        Stored.CREATED, Stored.digits(named.get("created").number()),
+        Stored.INTERVAL, Stored.digits(Math.max(seconds, 1))));
   }
 
   /** Reads a session again. Returns null if it has ended, or if its id or user has changed. */
@@ -249,10 +281,10 @@ final class Records {
     }
   }
 
-  /** Updates the user's sessions that match the {@code which} options, and returns the count. */
-  long update(String user, List<String> which, Map<String, byte[]> changes) {
+  /** Updates the user's sessions that the options name, and returns the count. */
+  long update(String user, List<Object> options, Map<String, byte[]> changes) {
     try {
-      return commands.inNamespace("UPDATE", user, which, changing(changes)).number();
+      return commands.inNamespace("UPDATE", user, options, changing(changes)).number();
     } catch (DataAccessException error) {
       throw Compat.explainUpdateError(error);
     }
@@ -296,17 +328,22 @@ final class Records {
 
   /** The user's sessions, most recently used first. */
   List<Device> list(String user, String currentHandle) {
-    // Deduplicate by handle, because a listing restarts when slots migrate.
-    Map<String, Device> devices = new HashMap<>();
+    return listByHandle(user).values().stream().map(named -> Device.of(named, currentHandle))
+        .sorted(Comparator.comparing(Device::seen).reversed()).toList();
+  }
+
+  /** Returns the entries of SESSION.LIST. It may repeat one, as it restarts when slots migrate. */
+  Map<String, Map<String, Reply>> listByHandle(String user) {
+    Map<String, Map<String, Reply>> entries = new HashMap<>();
     String cursor = "0";
     do {
       List<Reply> page = commands.inNamespace("LIST", user, "CURSOR", cursor).list();
       cursor = page.get(0).text();
       for (Reply each : page.get(1).list()) {
-        Device device = Device.of(each.map(), currentHandle);
-        devices.put(device.handle(), device);
+        Map<String, Reply> named = each.map();
+        entries.put(named.get("handle").text(), named);
       }
     } while (!cursor.equals("0"));
-    return devices.values().stream().sorted(Comparator.comparing(Device::seen).reversed()).toList();
+    return entries;
   }
 }

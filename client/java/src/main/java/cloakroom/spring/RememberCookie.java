@@ -31,6 +31,11 @@ record RememberCookie(String[] tokens, String username, String secret, long issu
     return new RememberCookie(tokens, username, secret, issuedMs, seconds);
   }
 
+  /** Shortens the lifetime to these seconds, if it is longer. */
+  RememberCookie lastingAtMost(long limit) {
+    return new RememberCookie(tokens, username, secret, issuedMs, (int) Math.min(seconds, limit));
+  }
+
   RememberCookie issuedNow() {
     return issuedAt(System.currentTimeMillis());
   }

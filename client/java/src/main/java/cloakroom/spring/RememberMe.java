@@ -4,11 +4,13 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
+import org.springframework.dao.DataAccessException;
 import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
 import org.springframework.security.core.Authentication;
 import org.springframework.security.core.context.SecurityContextImpl;
 import org.springframework.security.web.authentication.RememberMeServices;
 import org.springframework.security.web.authentication.rememberme.AbstractRememberMeServices;
+import org.springframework.security.web.authentication.rememberme.CookieTheftException;
 import org.springframework.session.MapSession;
 
 /**
@@ -19,18 +21,24 @@ import org.springframework.session.MapSession;
  * CookieLinker} adds it to each cookie that Spring writes. {@link #autoLogin} refuses the cookie
  * once the server no longer knows the secret. An <em>unlinked</em> cookie, such as one from before
  * the switch to Cloakroom, logs in as a new device, and is then linked to that.
+ *
+ * <p>Spring decides who is remembered, and for how long. If it deletes a cookie, the secret ends.
+ * If it leaves one whose secret a login ends, that is a {@linkplain RequestState#keptCookies kept
+ * cookie}, which gets a new secret.
  */
 final class RememberMe implements RememberMeServices {
   static final Log LOG = LogFactory.getLog(RememberMe.class);
 
   private final Backend backend;
   private final CookieFormat format;
+  private final SharedHosts hosts;
   private final CookieLinker linker;
 
-  RememberMe(Backend backend, CookieFormat format) {
+  RememberMe(Backend backend, CookieFormat format, SharedHosts hosts) {
     this.backend = backend;
     this.format = format;
-    linker = new CookieLinker(backend.rememberedDevices(), format);
+    this.hosts = hosts;
+    linker = new CookieLinker(backend.rememberedDevices(), format, hosts);
   }
 
   /** The application's services. */
@@ -61,11 +69,19 @@ final class RememberMe implements RememberMeServices {
     }
     RememberCookie cookie = format.read(request);
     if (cookie == null) {
-      return services().autoLogin(request, response); // Spring deletes a malformed cookie.
+      return verify(request, response); // Spring deletes a malformed or unknown cookie.
     }
     request.getSession(false); // This finds out whether the request is late.
-    var context = new RememberedLogin.Context(backend, format, request, response);
-    RememberedLogin login = prepareLogin(context, cookie);
+    RememberedLogin login;
+    try {
+      login = prepareLogin(new RememberedLogin.Context(backend, format, request, response), cookie);
+    } catch (DataAccessException error) {
+      if (!RememberedDevices.isFull(error)) {
+        throw error;
+      }
+      RememberedLogin.warnOfRefusal(error);
+      return null;
+    }
     if (login == null) {
       refuseCookie(request, response);
       return null;
@@ -73,7 +89,7 @@ final class RememberMe implements RememberMeServices {
     requestState.rememberedLogin = login;
     Authentication verified;
     try {
-      verified = services().autoLogin(request, response);
+      verified = verify(request, response);
     } finally {
       login.close(); // It stays closed if Spring has rejected the cookie.
     }
@@ -83,8 +99,30 @@ final class RememberMe implements RememberMeServices {
     return verified;
   }
 
+  /**
+   * Lets Spring verify the cookie. It deletes one that it rejects. Any other exception, as in an
+   * outage of the users' database, is no rejection, and leaves both the cookie and its device.
+   */
+  private Authentication verify(HttpServletRequest request, HttpServletResponse response) {
+    Authentication verified;
+    try {
+      verified = services().autoLogin(request, response);
+    } catch (CookieTheftException theft) {
+      linker.unlinkCookie(request);
+      throw theft;
+    }
+    if (verified == null) {
+      linker.unlinkCookie(request);
+    }
+    return verified;
+  }
+
   /** Returns the login that the cookie may make, or null if its device has ended. */
   private RememberedLogin prepareLogin(RememberedLogin.Context context, RememberCookie cookie) {
+    String namespace = hosts.namespaceOfSharedCookie(RequestState.current());
+    if (namespace != null) {
+      return prepareSharedLogin(context, cookie, namespace);
+    }
     if (!cookie.isLinked()) {
       return RememberedLogin.unlinked(context, cookie);
     }
@@ -98,34 +136,62 @@ final class RememberMe implements RememberMeServices {
     if (device == null) {
       return null;
     }
-    boolean wasLoggedOut = hasPendingLogout(device);
-    if (wasLoggedOut) {
+    if (wasLoggedOut(device)) {
       backend.rememberedDevices().endDevice(cookie.secret());
       return null;
     }
     return RememberedLogin.linked(context, cookie, device);
   }
 
+  /** A cookie that hosts share never resumes its device. If it is linked, it still ends with it. */
+  private RememberedLogin prepareSharedLogin(
+      RememberedLogin.Context context, RememberCookie cookie, String namespace) {
+    linker.warnOfSharedCookie();
+    if (!cookie.isLinked()) {
+      return RememberedLogin.shared(context, cookie);
+    }
+    return Compat.ifAvailable(() -> {
+      ListedId device = backend.rememberedDevices().find(namespace, cookie.secret());
+      boolean isOurs = namespace.equals(backend.records().commands().namespace());
+      if (device == null || (isOurs && wasLoggedOut(device))) {
+        return null;
+      }
+      // Its device has outlived all revocations so far, so none of them may refuse the cookie.
+      return RememberedLogin.shared(context, cookie.issuedNow());
+    }, () -> RememberedLogin.shared(context, cookie));
+  }
+
   /** Whether a device's login was removed through a listing, which its browser has yet to see. */
-  private boolean hasPendingLogout(ListedId device) {
-    Stored stored = Compat.ifAvailable(() -> backend.records().read(device, device.toString()));
-    return stored != null && CloakroomSession.forInspection(backend, stored).hasPendingLogout();
+  private boolean wasLoggedOut(ListedId device) {
+    return Compat.ifAvailable(() -> {
+      Stored stored = backend.records().read(device, device.toString());
+      return stored == null || CloakroomSession.forInspection(backend, stored).hasPendingLogout();
+    }, () -> false);
   }
 
   /**
-   * Deletes the cookie of an ended device, unless the request is late. Then a login in another tab
-   * may have ended that device, and have given the browser a new remember cookie.
+   * Deletes the cookie of an ended device, unless the browser may still need it. If the request is
+   * late, a login in another tab may have ended that device, and have set a new remember cookie.
+   * And a cookie with a domain may be linked to a device in another host's namespace.
    */
   private void refuseCookie(HttpServletRequest request, HttpServletResponse response) {
-    if (!RequestState.current().cookieWasReplaced()) {
+    if (RequestState.current().cookieWasReplaced()) {
+      return;
+    }
+    linker.unlinkCookie(request); // The secret is alive if only the application's key has changed.
+    if (!hosts.hasDomain()) {
       format.cancel(request, response);
     }
   }
 
   private void accept(RememberedLogin login, Authentication verified) {
     String user = login.isLinked() ? login.device().user() : userOf(verified);
-    if (user.isEmpty() || login.isInOwnSession()) {
+    if (user.isEmpty()) {
       return; // There is no device to resume.
+    }
+    if (login.isInOwnSession()) {
+      login.markResumed();
+      return;
     }
     login.accept(user);
     sendAgainAfterUserSwitch(verified, login::sendCookie);
@@ -169,10 +235,11 @@ final class RememberMe implements RememberMeServices {
     boolean wasLoggedIn = own.stored().hasUser();
     // Save before Spring writes the cookie, because its persistent services swallow a refusal.
     own.saveEarly();
-    // A password login ends the device's earlier cookie. A second factor, such as a one-time token,
+    // A password login ends the device's earlier secret. A second factor, such as a one-time token,
     // keeps the cookie that the password's login has just set.
     if (wasLoggedIn && login instanceof UsernamePasswordAuthenticationToken) {
-      linker.endSecret(own);
+      backend.rememberedDevices().endDevicesOfCookies(own.requestState());
+      backend.rememberedDevices().endOwnSecret(own.requestState());
     }
   }
 
@@ -181,9 +248,12 @@ final class RememberMe implements RememberMeServices {
   public void loginFail(HttpServletRequest request, HttpServletResponse response) {
     RememberedLogin login = RequestState.current().rememberedLogin;
     if (login == null) {
-      linker.unlinkCookie(request);
+      linker.unlinkAfterFailedLogin(request);
+    } else if (login.isPostponed()) {
+      return; // Only our server has refused it, and only for now, so the cookie stays.
     } else {
-      login.close(); // The cookie's own login has failed, which leaves its device as it is.
+      login.close();
+      linker.unlinkCookie(request);
     }
     services().loginFail(request, response);
   }

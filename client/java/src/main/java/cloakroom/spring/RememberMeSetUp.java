@@ -21,6 +21,7 @@ import org.springframework.security.web.authentication.rememberme.RememberMeAuth
 import org.springframework.security.web.context.NullSecurityContextRepository;
 import org.springframework.security.web.context.RequestAttributeSecurityContextRepository;
 import org.springframework.session.security.web.authentication.SpringSessionRememberMeServices;
+import org.springframework.session.web.http.SessionRepositoryFilter;
 
 /** Puts {@link RememberMe} into Spring Security's filters, and warns where it cannot. */
 final class RememberMeSetUp {
@@ -97,10 +98,16 @@ final class RememberMeSetUp {
 
   @SuppressWarnings("unchecked")
   private RememberMe wrap(CookieFormat format) {
-    var wrapper = new RememberMe(backend, format);
+    var theirs = (Consumer<Cookie>)
+        new DirectFieldAccessor(format.services).getPropertyValue("cookieCustomizer");
+    var guarded = (BrowserSessions.GuardedIdResolver)
+        new DirectFieldAccessor(context.getBean(SessionRepositoryFilter.class))
+            .getPropertyValue("httpSessionIdResolver");
+    var hosts = new SharedHosts(backend.records().commands(), format, theirs, guarded.resolver());
+    var wrapper = new RememberMe(backend, format, hosts);
     Consumer<Cookie> ours = wrapper.linker()::beforeCookieIsSet;
-    Object theirs = new DirectFieldAccessor(format.services).getPropertyValue("cookieCustomizer");
-    format.services.setCookieCustomizer(ours.andThen((Consumer<Cookie>) theirs));
+    format.services.setCookieCustomizer(ours.andThen(theirs));
+    format.prepareServices();
     backend.rememberedDevices().addSource(wrapper.linker());
     return wrapper;
   }
@@ -122,7 +129,7 @@ final class RememberMeSetUp {
   private static void connectLogout(LogoutFilter filter, RememberMe wrapper) {
     var handlers = (List<LogoutHandler>)
         new DirectFieldAccessor(filter).getPropertyValue("handler.logoutHandlers");
-    LogoutHandler unlink = (request, response, login) -> wrapper.linker().unlinkCookie(request);
+    LogoutHandler unlink = (request, response, login) -> wrapper.linker().logOut(request);
     int at = Math.max(handlers.indexOf(wrapper.services()), 0);
     handlers.set(at, new CompositeLogoutHandler(unlink, handlers.get(at)));
   }

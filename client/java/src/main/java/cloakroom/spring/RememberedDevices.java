@@ -1,12 +1,13 @@
 package cloakroom.spring;
 
-import jakarta.servlet.http.HttpServletRequest;
-import jakarta.servlet.http.HttpServletResponse;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.ToLongFunction;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
 import org.springframework.dao.DataAccessException;
 
 /**
@@ -16,12 +17,20 @@ import org.springframework.dao.DataAccessException;
 final class RememberedDevices {
   /** One of the application's remember cookies. It has one for each RememberMeServices. */
   interface CookieSource {
-    /** Returns the secret in the request's cookie, or null. */
-    String secretOf(HttpServletRequest request);
+    /** Returns the cookie as the browser will have it after the response, or null. */
+    RememberCookie currentCookie(RequestState requestState);
 
-    /** Replaces the request's cookie if it is unlinked, and belongs to the session's user. */
-    void renewIfUnlinked(HttpServletRequest request, HttpServletResponse response);
+    /** Ends the device of the request's cookie. If that is the request's own, it stays. */
+    void endEarlierDevice(RequestState requestState);
+
+    /**
+     * Sets a kept cookie again, with a new secret of the request's device and its old end. Returns
+     * whether it has done so.
+     */
+    boolean relink(RequestState requestState, RememberCookie kept);
   }
+
+  private static final Log LOG = LogFactory.getLog(RememberedDevices.class);
 
   private final Records records;
   private final List<CookieSource> sources = new CopyOnWriteArrayList<>();
@@ -39,6 +48,16 @@ final class RememberedDevices {
     return !sources.isEmpty();
   }
 
+  /** Whether a secret claims to be that of this device. A secret begins with the handle. */
+  static boolean isSecretOf(String secret, String handle) {
+    return secret.startsWith(handle);
+  }
+
+  /** Whether the server has no room for a write. That may pass. */
+  static boolean isFull(DataAccessException error) {
+    return List.of("OOM", "QUOTA").contains(Commands.codeOf(error));
+  }
+
   /**
    * Gives a user's session a secret, and returns it. Returns null if the session has ended.
    *
@@ -50,9 +69,26 @@ final class RememberedDevices {
     return sendRemember(id, Math.min(seconds, Records.SECONDS_MAX), options);
   }
 
-  /** Ends the secret of a session, by giving it no lifetime. The session goes on. */
-  void endSecret(String id) {
-    Compat.ifAvailable(() -> sendRemember(id, 0, List.of()));
+  /**
+   * Gives a user's session another secret than {@code old}, and returns it, or null if the session
+   * has ended. Both requests of a double click get the same one.
+   */
+  String rememberAnew(String id, long seconds, String old) {
+    String secret = remember(id, seconds, null);
+    if (secret == null || !secret.equals(old)) {
+      return secret;
+    }
+    // The old secret is under 10 seconds old, so the server has taken this for a duplicate request.
+    sendRemember(id, 0, List.of());
+    return remember(id, seconds, null);
+  }
+
+  /** Ends the secret of the request's own session, by giving it no lifetime. */
+  void endOwnSecret(RequestState requestState) {
+    CloakroomSession own = requestState.ownSession;
+    if (own.isLive()) {
+      Compat.ifAvailable(() -> sendRemember(own.stored().id(), 0, List.of()));
+    }
   }
 
   private String sendRemember(String id, long seconds, List<Object> options) {
@@ -69,7 +105,12 @@ final class RememberedDevices {
 
   /** Returns the device of a secret, or null if it has ended. */
   ListedId find(String secret) {
-    Reply reply = records.commands().inNamespace("RESUME", secret, "PEEK");
+    return find(records.commands().namespace(), secret);
+  }
+
+  ListedId find(String namespace, String secret) {
+    Commands commands = new Commands(records.commands().factory(), namespace);
+    Reply reply = commands.inNamespace("RESUME", secret, "PEEK");
     if (reply.isNil()) {
       return null;
     }
@@ -97,26 +138,137 @@ final class RememberedDevices {
     Compat.ifAvailable(() -> records.commands().inNamespace("FORGET", secret));
   }
 
-  /** Ends the devices of the request's linked cookies. */
+  /**
+   * Ends a secret, and its device if that has timed out. A running session stays. This works when
+   * the server's memory is full.
+   *
+   * @param withoutKeep what to do instead if the server is too old for that
+   */
+  void endSecret(String secret, Runnable withoutKeep) {
+    try {
+      records.commands().inNamespace("FORGET", secret, "KEEP");
+    } catch (DataAccessException error) {
+      if (!Compat.rejectsKeep(error)) {
+        throw error;
+      }
+      withoutKeep.run();
+    }
+  }
+
+  /** Precedes a login, which ends the devices that the browser's linked cookies had before. */
   void endDevicesOfCookies(RequestState requestState) {
-    for (CookieSource source : sources) {
-      String secret = source.secretOf(requestState.request());
-      if (secret != null) {
-        endDevice(secret);
+    keepCookies(requestState);
+    sources.forEach(source -> source.endEarlierDevice(requestState));
+  }
+
+  /**
+   * Notes the browser's linked cookies that still work, just before this request ends their secret.
+   * See {@link RequestState#keptCookies}.
+   */
+  void keepCookies(RequestState requestState) {
+    keep(requestState, cookie -> cookie.isLinked() ? secondsLeft(find(cookie.secret())) : 0);
+  }
+
+  /**
+   * Notes the browser's cookies before it revokes its user's sessions. That also ends all of her
+   * unlinked cookies, because the server cannot tell them apart.
+   *
+   * <p>After a double click, the first request has replaced the secret that the second one carries.
+   * So a cookie with an ended secret is kept too, if the request's own device is remembered.
+   */
+  void keepCookiesAtRevocation(RequestState requestState) {
+    Stored own = requestState.ownSession.stored();
+    keep(requestState, cookie -> {
+      if (!cookie.isLinked()) {
+        return cookie.seconds();
+      }
+      ListedId device = find(cookie.secret());
+      return secondsLeft(device == null ? new ListedId(own.user(), own.handle()) : device);
+    });
+  }
+
+  /** Keeps each cookie for the seconds that it has left, if any. An error must stop no logout. */
+  private void keep(RequestState requestState, ToLongFunction<RememberCookie> secondsOf) {
+    try {
+      for (CookieSource source : sources) {
+        RememberCookie cookie = source.currentCookie(requestState);
+        long seconds = cookie == null ? 0 : secondsOf.applyAsLong(cookie);
+        if (seconds > 0) {
+          requestState.keptCookies.putIfAbsent(source, cookie.lastingAtMost(seconds));
+        }
+      }
+    } catch (DataAccessException error) {
+      if (!Compat.isUnavailable(error)) {
+        warnOfLostCookie(error);
       }
     }
   }
 
+  /** Returns how long a device's secret lasts, or 0 if there is no such device or secret. */
+  private long secondsLeft(ListedId device) {
+    if (device == null) {
+      return 0;
+    }
+    Reply end = records.listByHandle(device.user())
+        .getOrDefault(device.handle(), Map.of()).get("remembered");
+    return end == null ? 0 : Math.round((end.number() - System.currentTimeMillis()) / 1000.0);
+  }
+
+  /** Links the kept cookies to the request's device, if it has one. Returns whether any is set. */
+  boolean relinkKeptCookies(RequestState requestState) {
+    CloakroomSession own = requestState.ownSession;
+    if (requestState.keptCookies.isEmpty() || !own.isLive() || !own.stored().hasUser()) {
+      return false;
+    }
+    Map<CookieSource, RememberCookie> kept = Map.copyOf(requestState.keptCookies);
+    requestState.keptCookies.clear();
+    if (requestState.response().isCommitted()) {
+      return false;
+    }
+    boolean isAnySet = false;
+    try {
+      for (Map.Entry<CookieSource, RememberCookie> each : kept.entrySet()) {
+        isAnySet |= each.getKey().relink(requestState, each.getValue());
+      }
+    } catch (RuntimeException error) {
+      // The application's database may fail too. The login or revocation has succeeded even so.
+      warnOfLostCookie(error);
+    }
+    return isAnySet;
+  }
+
   /**
-   * Follows "log out other devices". From then on, the server refuses all of the user's unlinked
-   * cookies, because it cannot tell them apart. So this browser's is replaced by a linked one.
+   * Follows "log out other devices". A copy of this browser's cookie would resume the very device
+   * that was spared, so its secret ends in any case, even if the browser cannot get a new one.
    */
-  void renewUnlinkedCookies(RequestState requestState) {
-    if (requestState.hasSetRememberCookie || requestState.response().isCommitted()) {
+  void replaceOwnSecret(RequestState requestState) {
+    if (!isUsed()) {
       return;
     }
-    for (CookieSource source : sources) {
-      source.renewIfUnlinked(requestState.request(), requestState.response());
+    boolean isReplaced = relinkKeptCookies(requestState);
+    if (isReplaced) {
+      return;
     }
+    try {
+      endOwnSecret(requestState);
+    } catch (DataAccessException error) {
+      if (!isFull(error)) {
+        throw error;
+      }
+      endSecretsOfCookies(requestState);
+    }
+  }
+
+  private void endSecretsOfCookies(RequestState requestState) {
+    for (CookieSource source : sources) {
+      RememberCookie cookie = source.currentCookie(requestState);
+      if (cookie != null && cookie.isLinked()) {
+        endSecret(cookie.secret(), () -> {});
+      }
+    }
+  }
+
+  private static void warnOfLostCookie(RuntimeException error) {
+    LOG.warn("A \"remember me\" cookie cannot get a new secret: " + Commands.messageOf(error));
   }
 }

@@ -5,17 +5,20 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.UUID;
 import org.springframework.dao.DataAccessException;
+import org.springframework.security.core.context.SecurityContextHolder;
 
 /**
  * One request's login by a remember cookie.
  *
  * <p>Spring Security first verifies the cookie and checks its session limit. Only then does it
  * create the session, change its id or save it, and the first of these calls {@link #resumeDevice}.
- * So a cookie that Spring rejects leaves its device as it is.
+ * So a cookie that Spring rejects ends no running session. If the server refuses the login, that
+ * call throws, and Spring's filter goes on with a visitor.
  */
 final class RememberedLogin {
   /** The surroundings of a login, with the request and response that Spring Security has passed. */
@@ -30,7 +33,13 @@ final class RememberedLogin {
     /** Spring has accepted the cookie, and its device has no session yet. */
     ACCEPTED,
 
-    /** The login has succeeded or failed, and there is no device to resume. */
+    /** The device has a session, which has no security context yet. */
+    RESUMED,
+
+    /** The server has refused the login for a reason that may pass, such as a session limit. */
+    POSTPONED,
+
+    /** The login has succeeded or failed for good. */
     CLOSED
   }
 
@@ -52,6 +61,9 @@ final class RememberedLogin {
   /** Whether Spring has replaced the request's cookie, as it does with a persistent one. */
   private boolean hasNewCookie;
 
+  /** Whether other hosts use the cookie too, so that it is not to be linked. */
+  private boolean isShared;
+
   /** The user who logs in. It is null until the cookie is accepted. */
   private String user;
 
@@ -72,6 +84,17 @@ final class RememberedLogin {
   /** Begins a login that ignores the cookie's secret, if it has one. */
   static RememberedLogin unlinked(Context context, RememberCookie cookie) {
     return new RememberedLogin(context, cookie.withoutSecret(), null);
+  }
+
+  /** Begins a login with a cookie that {@link SharedHosts} has recognized. */
+  static RememberedLogin shared(Context context, RememberCookie cookie) {
+    RememberedLogin login = unlinked(context, cookie);
+    login.isShared = true;
+    return login;
+  }
+
+  static void warnOfRefusal(RuntimeException error) {
+    RememberMe.LOG.warn("A \"remember me\" cookie is refused: " + Commands.messageOf(error));
   }
 
   boolean isLinked() {
@@ -99,9 +122,17 @@ final class RememberedLogin {
     return stage == Stage.ACCEPTED;
   }
 
+  boolean isPostponed() {
+    return stage == Stage.POSTPONED;
+  }
+
   void accept(String user) {
     this.user = user;
     stage = Stage.ACCEPTED;
+  }
+
+  void markResumed() {
+    stage = Stage.RESUMED;
   }
 
   void close() {
@@ -131,12 +162,44 @@ final class RememberedLogin {
    */
   void resumeDevice(CloakroomSession session) {
     assert isAccepted() && session.isOwn() : "only an accepted cookie resumes a device";
+    try {
+      resume(session);
+    } catch (DataAccessException error) {
+      throw refuseLogin(session, error);
+    }
+  }
+
+  /**
+   * Stores the security context that Spring's filter is just setting. A quota may refuse it, and
+   * only now can the request still go on with a visitor.
+   */
+  void store(CloakroomSession session) {
+    if (session.hasDeviceToResume() && session.willHaveUser()) {
+      resumeDevice(session);
+    }
+    if (stage != Stage.RESUMED) {
+      return;
+    }
+    close();
+    if (!session.isLive() || session.changesUser()) {
+      return; // In the second case, a success handler has yet to set the device's principal name.
+    }
+    try {
+      session.saveEarly();
+    } catch (DataAccessException error) {
+      throw refuseLogin(session, error);
+    }
+    // Another tab may replace the id before this response sets it. The last save must notice that.
+    session.extendAtNextSave();
+  }
+
+  private void resume(CloakroomSession session) {
     final Stored previous = session.stored();
     Stored resumed = openSession(session);
     if (resumed != null) {
       resumed = copyAttributes(session, resumed);
     }
-    close();
+    markResumed();
     if (resumed == null) {
       session.continueAs(unopenedSession());
       session.markEndedElsewhere();
@@ -146,7 +209,8 @@ final class RememberedLogin {
     endPreviousSession(previous);
     RequestState.current().cookieId = RequestState.CookieId.USABLE;
     backend.events().publishResumed(session, previous);
-    if (!isLinked() || hasNewCookie) {
+    boolean needsLink = !isLinked() && !isShared;
+    if (needsLink || hasNewCookie) {
       sendCookie(); // This links the cookie, or extends the device to the new cookie's lifetime.
     }
   }
@@ -172,38 +236,50 @@ final class RememberedLogin {
    */
   private Stored logInAsNewDevice(CloakroomSession session, String newId) {
     Duration interval = session.getMaxInactiveInterval();
-    try {
-      // A cookie that Spring has replaced works only once, so no other tab can log in with it.
-      if (!hasNewCookie) {
-        Stored shared = createOrJoin(idSharedByTabs(), interval);
-        if (shared != null) {
-          return shared;
-        }
+    // A cookie that Spring has replaced works only once, so no other tab can log in with it.
+    if (!hasNewCookie) {
+      Stored shared = createOrJoin(idSharedByTabs(), interval);
+      if (shared != null) {
+        return shared;
       }
-      return createOrJoin(newId, interval);
-    } catch (DataAccessException error) {
-      LoginRefusedException refusal = LoginRefusedException.of(error);
-      if (refusal == null) {
-        throw error;
-      }
-      throw refuseLogin(session, refusal);
     }
+    return createOrJoin(newId, interval);
   }
 
   /** Undoes a login that the server has refused, and returns the exception to throw. */
-  private RuntimeException refuseLogin(CloakroomSession session, LoginRefusedException refusal) {
-    close();
-    context.format().withdraw(cookie);
-    RememberMe.LOG.warn("A \"remember me\" cookie is refused: " + refusal.getMessage());
+  private RuntimeException refuseLogin(CloakroomSession session, DataAccessException error) {
+    LoginRefusedException refusal = RememberedDevices.isFull(error)
+        ? new LoginRefusedException(Commands.messageOf(error)) : LoginRefusedException.of(error);
+    if (refusal == null) {
+      return error;
+    }
+    warnOfRefusal(error);
+    boolean mayPass = RememberedDevices.isFull(error) || refusal instanceof SessionLimitException;
+    if (mayPass) {
+      stage = Stage.POSTPONED;
+    } else {
+      close();
+      context.format().withdraw(cookie);
+    }
     session.discardChanges();
+    // Spring may have put this context into the request too, where the error page would find it.
+    SecurityContextHolder.getContext().setAuthentication(null);
     return Security.failLogin(refusal, session.requestState());
   }
 
-  /** Only the application can compute this id from the cookie, because it takes Spring's key. */
+  /**
+   * Derives an id from all that the tabs of a browser have in common. Two computers may have equal
+   * remember cookies, and two hosts may get the same one. Only the application can compute the id,
+   * because it takes Spring's key.
+   */
   private String idSharedByTabs() {
+    HttpServletRequest request = context.request();
     long period = System.currentTimeMillis() / SHARED_ID_FOR.toMillis();
-    String key = context.format().services.getKey();
-    String seed = String.join(":", cookie.tokens()) + ":" + period + ":" + key;
+    String seed = String.join("\n", String.join(":", cookie.tokens()),
+        String.join("; ", Collections.list(request.getHeaders("Cookie"))),
+        request.getHeader("User-Agent"), request.getRemoteAddr(), request.getServerName(),
+        backend.records().commands().namespace(), Long.toString(period),
+        context.format().services.getKey());
     return UUID.nameUUIDFromBytes(Records.sha256(seed)).toString();
   }
 
@@ -236,9 +312,16 @@ final class RememberedLogin {
     added.put(Stored.INTERVAL, Stored.digits(session.getMaxInactiveInterval().getSeconds()));
     added.putAll(backend.expired().fieldsFor(opened.id()));
     added.keySet().removeAll(opened.fields().keySet()); // What another tab has stored stays.
-    String handle =
-        backend.records().save(opened.id(), "IFHANDLE", opened.handle(), Records.changing(added));
-    return handle == null ? null : opened.withChanges(added);
+    try {
+      String handle =
+          backend.records().save(opened.id(), "IFHANDLE", opened.handle(), Records.changing(added));
+      return handle == null ? null : opened.withChanges(added);
+    } catch (DataAccessException error) {
+      if (!isLinked() && RememberedDevices.isFull(error)) {
+        backend.records().destroy(opened.id()); // Or each page would leave another device behind.
+      }
+      throw error;
+    }
   }
 
   /**

@@ -42,6 +42,12 @@ final class RequestState {
 
   CookieId cookieId = CookieId.USABLE;
 
+  /** The cookie id if it opened an anonymous session, or else null. */
+  String anonymousCookieId;
+
+  /** The cookie id if it had just been replaced when the request looked it up, or else null. */
+  String replacedCookieId;
+
   /** Ids that are known to have no session, including those this request renewed or deleted. */
   final Set<String> idsWithoutSession = new HashSet<>();
 
@@ -69,7 +75,17 @@ final class RequestState {
   /** The login by a remember cookie that the request has attempted, or null. */
   RememberedLogin rememberedLogin;
 
-  boolean hasSetRememberCookie;
+  /** The values that the response gives the remember cookies. An empty one deletes its cookie. */
+  final Map<RememberedDevices.CookieSource, String> sentCookies = new HashMap<>();
+
+  /**
+   * The remember cookies whose secret or device this request ends, although Spring leaves them in
+   * the browser. If their user is logged in afterwards, they get the secret of her device.
+   */
+  final Map<RememberedDevices.CookieSource, RememberCookie> keptCookies = new HashMap<>();
+
+  /** Whether the remember cookie that Spring is setting is a kept one, which has its secret. */
+  boolean isSendingKeptCookie;
 
   /** Runs after the request's session has passed from one user to another. */
   Runnable onUserSwitch = () -> {};
@@ -176,6 +192,12 @@ final class RequestState {
 
   boolean isOwnDevice(ListedId device) {
     return device.handle().equals(ownHandleOf(device.user()));
+  }
+
+  /** Whether this is a secret, valid or not, of the request's own device. */
+  boolean ownsSecret(String secret) {
+    return ownSession != null && ownSession.stored().isSaved()
+        && RememberedDevices.isSecretOf(secret, ownSession.stored().handle());
   }
 
   /** Saves the request's own session now if its user has changed. */

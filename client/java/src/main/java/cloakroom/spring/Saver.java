@@ -31,7 +31,7 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
 
     /**
      * Nothing was sent, because the request may not start a session. The session works until the
-     * request ends, and {@link GuardedIdResolver} sets no cookie for it.
+     * request ends, and {@link BrowserSessions.GuardedIdResolver} sets no cookie for it.
      */
     WITHHELD,
 
@@ -81,6 +81,8 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
       // Spring sets a cookie when the id has changed. It would replace the cookie that the browser
       // may have got from another request's renewal or login.
       session.discardNewId();
+    } else if (timing == Timing.REGULAR && session.isOwn()) {
+      backend.rememberedDevices().relinkKeptCookies(session.requestState());
     }
   }
 
@@ -118,6 +120,9 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
       return Outcome.ENDED;
     }
     session.markSaved(timing);
+    if (write.logsInAnonymousSession() && session.isOwn() && !hasAutomaticLogin()) {
+      backend.loginMarkers().markAnonymousLogin(session.requestState());
+    }
     if (isNew) {
       return publishCreation();
     }
@@ -127,14 +132,20 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
     return Outcome.STORED;
   }
 
+  private boolean hasAutomaticLogin() {
+    return session.attributes().hasSecurityContext() && Security.isRemembered(session);
+  }
+
   /**
    * The rule "a replaced id starts no session". A request leaves the browser just before a login's
    * new cookie arrives there. It finds no session under its old id, and the application creates
-   * one. The cookie of that anonymous session would replace the login's.
+   * one. The cookie of that anonymous session would replace the login's. {@link LoginMarkers} has
+   * the one exception.
    */
   private boolean wouldReplaceNewerCookie(Write write) {
     return write.createsAnonymousSession() && session.isOwn()
-        && session.requestState().cookieWasReplaced();
+        && session.requestState().cookieWasReplaced()
+        && !backend.loginMarkers().allowsNewSession(session.requestState());
   }
 
   /**

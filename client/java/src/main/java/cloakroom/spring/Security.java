@@ -6,9 +6,12 @@ import java.util.stream.Stream;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.context.ApplicationContext;
 import org.springframework.security.authentication.LockedException;
+import org.springframework.security.authentication.RememberMeAuthenticationToken;
+import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
 import org.springframework.security.core.Authentication;
 import org.springframework.security.core.context.SecurityContext;
 import org.springframework.security.core.context.SecurityContextHolder;
+import org.springframework.security.core.context.SecurityContextImpl;
 import org.springframework.security.core.session.SessionRegistryImpl;
 import org.springframework.security.web.SecurityFilterChain;
 import org.springframework.security.web.authentication.logout.LogoutHandler;
@@ -51,6 +54,16 @@ final class Security {
   static boolean isLoggedInAs(CloakroomSession session, String name) {
     Authentication login = loginOf(session.getAttribute(CONTEXT));
     return login != null && name.equals(login.getName());
+  }
+
+  /** Whether the session's login, saved or not, was made by a remember cookie. */
+  static boolean isRemembered(CloakroomSession session) {
+    return loginOf(session.getAttribute(CONTEXT)) instanceof RememberMeAuthenticationToken;
+  }
+
+  /** Returns a security context that names a user, but grants nothing. */
+  static Object unauthenticatedContext(String name) {
+    return new SecurityContextImpl(UsernamePasswordAuthenticationToken.unauthenticated(name, null));
   }
 
   static boolean hasAuthorizationServer(ApplicationContext context) {

@@ -91,7 +91,7 @@ class ServletConfiguration {
       boolean usesCookies = resolver instanceof CookieHttpSessionIdResolver;
       var filter = super.springSessionRepositoryFilter(
           new BrowserSessions(backend, (CloakroomSessionRepository) repository, usesCookies));
-      filter.setHttpSessionIdResolver(new GuardedIdResolver(resolver));
+      filter.setHttpSessionIdResolver(new BrowserSessions.GuardedIdResolver(resolver));
       return filter;
     }
   }

@@ -1,15 +1,13 @@
 package cloakroom.spring;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
-import java.security.MessageDigest;
 import java.util.HexFormat;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.security.core.Authentication;
 import org.springframework.security.core.userdetails.UserDetails;
 import org.springframework.security.core.userdetails.UserDetailsService;
+import org.springframework.security.core.userdetails.UsernameNotFoundException;
 import org.springframework.security.web.authentication.rememberme.TokenBasedRememberMeServices;
 import org.springframework.security.web.authentication.rememberme.TokenBasedRememberMeServices.RememberMeTokenAlgorithm;
 
@@ -78,13 +76,43 @@ final class SignedCookies extends CookieFormat {
   }
 
   private String secretIn(String[] tokens, long expiry) {
-    int zeroCount = tokens[EXPIRY].length() - Long.toString(expiry).length();
-    String digits = hexOfZeros(tokens[EXPIRY].substring(0, zeroCount));
-    String secretHex = digits.substring(0, Math.max(digits.length() - CHECK_DIGITS, 0));
+    String digits = hiddenDigits(tokens);
+    String secretHex = withoutCheckDigits(digits);
     if (!isEqual(digits, secretHex + checkDigits(tokens, expiry, secretHex))) {
       return INVALID_SECRET;
     }
     return unpackSecret(HexFormat.of().parseHex(secretHex), tokens[USERNAME]);
+  }
+
+  /** Ignores the second signature, which fails after the application's key has changed. */
+  @Override
+  String uncheckedSecretIn(String[] tokens) {
+    String secretHex = tokens.length > EXPIRY ? withoutCheckDigits(hiddenDigits(tokens)) : "";
+    if (secretHex.isEmpty()) {
+      return null;
+    }
+    return unpackSecret(HexFormat.of().parseHex(secretHex), tokens[USERNAME]);
+  }
+
+  /** Returns the hexadecimal digits for which the expiry's leading zeros stand. */
+  private static String hiddenDigits(String[] tokens) {
+    String expiry = Long.toString(Long.parseLong(tokens[EXPIRY]));
+    return hexOfZeros(tokens[EXPIRY].substring(0, tokens[EXPIRY].length() - expiry.length()));
+  }
+
+  private static String withoutCheckDigits(String digits) {
+    return digits.substring(0, Math.max(digits.length() - CHECK_DIGITS, 0));
+  }
+
+  @Override
+  long secondsLeft(RememberCookie cookie) {
+    String[] tokens = cookie.tokens();
+    try {
+      boolean isValid = isSignedFor(userOf(tokens), tokens, Long.parseLong(tokens[EXPIRY]));
+      return isValid ? cookie.seconds() : 0;
+    } catch (UsernameNotFoundException | IllegalArgumentException rejected) {
+      return 0;
+    }
   }
 
   @Override
@@ -108,13 +136,21 @@ final class SignedCookies extends CookieFormat {
    * then make the cookie outlive that change, so it keeps the old one, which no longer matches.
    */
   private String signAgain(String[] tokens, long oldExpiry, long newExpiry) {
-    UserDetailsService users = call("getUserDetailsService");
-    UserDetails user = users.loadUserByUsername(tokens[USERNAME]);
-    String signature = signatureIn(tokens);
-    if (!isEqual(signature, sign(tokens, oldExpiry, user.getUsername(), user.getPassword()))) {
-      return signature;
+    UserDetails user = userOf(tokens);
+    if (!isSignedFor(user, tokens, oldExpiry)) {
+      return signatureIn(tokens);
     }
     return sign(tokens, newExpiry, user.getUsername(), user.getPassword());
+  }
+
+  private UserDetails userOf(String[] tokens) {
+    UserDetailsService users = call("getUserDetailsService");
+    return users.loadUserByUsername(tokens[USERNAME]);
+  }
+
+  private boolean isSignedFor(UserDetails user, String[] tokens, long expiry) {
+    String expected = sign(tokens, expiry, user.getUsername(), user.getPassword());
+    return isEqual(signatureIn(tokens), expected);
   }
 
   @Override
@@ -161,10 +197,5 @@ final class SignedCookies extends CookieFormat {
       hex.append(Character.forDigit(ZEROS.indexOf(zero), 16));
     }
     return hex.toString();
-  }
-
-  /** Compares in constant time. */
-  private static boolean isEqual(String one, String other) {
-    return MessageDigest.isEqual(one.getBytes(UTF_8), other.getBytes(UTF_8));
   }
 }

@@ -127,6 +127,10 @@ final class Write {
     return kind == SaveKind.CREATE_WITH_LOGIN || kind == SaveKind.LOG_IN || switchesUser();
   }
 
+  boolean logsInAnonymousSession() {
+    return kind == SaveKind.LOG_IN;
+  }
+
   boolean switchesUser() {
     return kind == SaveKind.SWITCH_USER;
   }
@@ -286,7 +290,9 @@ final class Write {
     addPendingChange();
     Records records = backend.records();
     if (!changes.isEmpty()) {
-      long count = records.update(read.user(), List.of("HANDLE", read.handle()), changes);
+      List<Object> logoutMeta = user.isEmpty() ? Records.logoutMeta(read.handle()) : List.of();
+      long count =
+          records.update(read.user(), List.of("HANDLE", read.handle(), logoutMeta), changes);
       if (count == 0) {
         return false;
       }

@@ -1,0 +1,83 @@
+package cloakroom.spring;
+
+import jakarta.servlet.http.HttpServletRequest;
+import java.util.HexFormat;
+import java.util.Locale;
+import java.util.Objects;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.springframework.dao.DataAccessException;
+
+/**
+ * The exception to the rule "a replaced id starts no session". A visitor double-clicks the login
+ * form. Her browser drops the first reply, which has the new id, and the second request fails its
+ * CSRF check. The form that she gets next needs a session for its token, or it fails too.
+ *
+ * <p>So a visitor's login leaves a <em>login marker</em>: an empty anonymous session, whose id is
+ * derived from her cookie id. While it lasts, a page with that cookie id may start a session.
+ */
+record LoginMarkers(Commands commands) {
+  /** How a marker's id begins. {@link Records#tokenOf} keeps cookies away from such ids. */
+  static final String PREFIX = "~login:";
+
+  /** The values of Sec-Fetch-Dest whose reply the browser shows. */
+  private static final Set<String> PAGE_DESTINATIONS = Set.of("document", "frame", "iframe");
+
+  /** Follows a stored login that was not automatic. */
+  void markAnonymousLogin(RequestState requestState) {
+    String cookieId = requestState.anonymousCookieId;
+    if (cookieId == null || requestState.ownsId(cookieId)) {
+      return;
+    }
+    try {
+      commands.inNamespace(
+          "PUT", idOf(cookieId), "", "NX", "IDLE", BrowserSessions.LATE_FOR.toSeconds());
+    } catch (DataAccessException ignored) {
+      // The login has succeeded. Without a marker, the rule merely has no exception.
+    }
+  }
+
+  /** Whether a late request may start a session after all. */
+  boolean allowsNewSession(RequestState requestState) {
+    String cookieId = requestState.replacedCookieId;
+    if (cookieId == null || isBackgroundRequest(requestState.request())) {
+      return false;
+    }
+    try {
+      return !commands.onToken("GET", idOf(cookieId), "NOTOUCH", "NODATA").isNil();
+    } catch (DataAccessException unknown) {
+      return false;
+    }
+  }
+
+  private String idOf(String cookieId) {
+    byte[] hash = Records.sha256(commands.namespace() + "\0" + cookieId);
+    return PREFIX + HexFormat.of().formatHex(hash);
+  }
+
+  /**
+   * Whether the user evidently will not see the reply as a page. Turbo sends forms with
+   * {@code fetch} but accepts HTML, and some clients send no Sec-Fetch headers.
+   */
+  private static boolean isBackgroundRequest(HttpServletRequest request) {
+    boolean isPrefetch = Stream.of("Sec-Purpose", "Purpose", "X-Sec-Purpose")
+        .anyMatch(name -> header(request, name).contains("prefetch"));
+    if (isPrefetch || header(request, "Upgrade").equals("websocket")) {
+      return true;
+    }
+    String accept = header(request, "Accept");
+    if (accept.contains("html")) {
+      return false;
+    }
+    String destination = header(request, "Sec-Fetch-Dest");
+    if (!destination.isEmpty() && !PAGE_DESTINATIONS.contains(destination)) {
+      return true;
+    }
+    boolean acceptsAnything = accept.isEmpty() || accept.equals("*/*");
+    return header(request, "X-Requested-With").equals("xmlhttprequest") || !acceptsAnything;
+  }
+
+  private static String header(HttpServletRequest request, String name) {
+    return Objects.toString(request.getHeader(name), "").toLowerCase(Locale.ROOT);
+  }
+}
