@@ -8,6 +8,8 @@ namespace Cloakroom;
 final class Device
 {
     /**
+     * @param string $handle names the session for endDevice(). It stays when the id changes, and is safe to show,
+     *     because it logs nobody in.
      * @param array<string, string> $meta the device metadata, such as `agent` and `ip`
      * @param bool $bound whether the session is bound to a key in the device
      * @param list<RecentAddress> $addresses the recent client addresses, newest first

@@ -329,7 +329,12 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         $this->lock = null;
     }
 
-    /** Releases the lock and throws, because PHP does not call close() after an exception in the handler. */
+    /**
+     * Releases the lock and throws, because PHP does not call close() after an exception in the handler.
+     *
+     * Unlike SessionHandler, this leaves the response to PHP. So if a login fails in the save at the end of the script,
+     * the page's redirect is still sent, and the browser arrives there as a visitor.
+     */
     private function fail(#[\SensitiveParameter] string $id, \Throwable $error): never
     {
         if ($this->lock?->id === $id) {

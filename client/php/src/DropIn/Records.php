@@ -139,7 +139,10 @@ final class Records
         return (string) $user;
     }
 
-    /** Resolves an interim id, which the managed handler may have left in a cookie, to the session's stored id. */
+    /**
+     * Returns the id under which the session of a cookie is stored. The two differ only if the site also uses, or has
+     * used, the package's other handler, SessionHandler. That may leave an interim id in a cookie: see Ids::interim().
+     */
     public function storedId(string $id): string
     {
         $successor = \strlen($id) === 47 ? Ids::successor($id) : null;
@@ -223,6 +226,10 @@ final class Records
      *
      * If the reply is lost, Connection::callWithRetry() sends the command once more. If that reply is lost too, this
      * throws. The id and the cookie are PHP's and stay as they are, so the next request finds whatever was stored.
+     *
+     * Repeating a save is safe, because it sets values and adds to none. A save that ends a login, as RESTART does,
+     * changes the handle that its own IFHANDLE names. The server derives the new handle from the old one, and so
+     * recognizes the repetition and answers as before.
      *
      * @param list<string|int> $options
      * @param array<string, list<int>> $optional see Connection::call()

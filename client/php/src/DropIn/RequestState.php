@@ -359,7 +359,8 @@ final class RequestState
         if ($handle !== null) {
             return $handle;
         }
-        // Another user may have logged in under this id since the read. Her keys must not be merged into this login.
+        // The nil has one of two causes. If another user has logged in under this id since the read, the server refuses
+        // to merge into her keys, and REPLACE overcomes that. If the session has ended, IFHANDLE fails once more.
         return $this->saveAs($user, $read, $read->replacementBy($fields));
     }
 

@@ -7,7 +7,16 @@ namespace Cloakroom\Internal;
 use Cloakroom\Compat\OlderServer;
 use Cloakroom\StoreException;
 
-/** @internal A common interface to phpredis and Predis. It bypasses their key prefixes and serializers. */
+/**
+ * @internal A common interface to phpredis and Predis. It bypasses their key prefixes and serializers.
+ *
+ * Three layers may send a command again after a lost reply. From the lowest up:
+ *
+ * 1. The Redis client may reconnect and repeat it unchanged, without telling. PhpRedis::send() does that in the place
+ *    of phpredis 5, which could hang.
+ * 2. callWithRetry() repeats it once, without NOREUSE, if the client has reported the loss. call() does not.
+ * 3. Renewal::rotate() repeats SESSION.ROTATE without NOREUSE, if the repetition of layer 1 has met its own new id.
+ */
 final class Connection
 {
     private const TOKEN_BYTES_MIN = 22;

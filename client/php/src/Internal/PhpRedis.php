@@ -47,8 +47,8 @@ final class PhpRedis
         try {
             return $this->exchangeWithoutReconnect($args, $age);
         } catch (\RedisException $e) {
-            // Reconnect and retry, as the server may have closed an idle connection. An ECHO is not retried, because
-            // its purpose is to check the old connection.
+            // Reconnect and retry, as the server may have closed an idle connection. This is the lowest of the retries
+            // that Connection lists. An ECHO is not retried, because its purpose is to check the old connection.
             if ($this->isConnected() || $args[0] === 'ECHO') {
                 throw $e;
             }

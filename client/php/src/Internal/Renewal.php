@@ -118,9 +118,13 @@ final class Renewal
     /**
      * Moves the session to a new id, for a login or a renewal. Returns false if it has ended or already has a newer id.
      *
-     * If the reply is lost, Connection::callWithRetry() sends the same command once more. The server recognizes the new
-     * id and answers as before, so the login takes effect once: the rule "a lost reply logs nobody out". If the second
-     * reply is lost too, this throws, and leaves the session with its old id in the state Unknown.
+     * The rule is "a lost reply logs nobody out". The first attempt has NOREUSE, and so fails if the old id is already
+     * replaced. If its reply is lost, Connection::callWithRetry() repeats it without NOREUSE. The server then
+     * recognizes the new id and answers as before, so the change takes effect once.
+     *
+     * If the second reply is lost too, this throws in the state Unknown, and the browser keeps its old cookie. If the
+     * server has stored nothing, the next request finds the session as it was. Otherwise it finds the session only
+     * during a renewal's grace period. After that, or after a login, the browser is a visitor.
      *
      * @param list<string|int> $options begins with GRACE for a renewal, and with USER or REAUTH for a login
      * @param RequestStart|int|null $since the request's start, or the login time in Unix milliseconds
@@ -149,6 +153,7 @@ final class Renewal
             if (!$hasMoved) {
                 return false;
             }
+            // The Redis client has repeated the command by itself, with NOREUSE: see the retries that Connection lists.
             // Without NOREUSE, the server repeats the reply that this request has missed.
             $reply = $this->sendRotate($user, $record, $options, $since, optional: []);
         }
@@ -167,6 +172,11 @@ final class Renewal
     }
 
     /**
+     * Sends SESSION.ROTATE with the request's changes. The calls run in this order:
+     *
+     * 1. Session::write() adds the changed fields and SEEN, as for any write, and calls `$sendAsLogin`.
+     * 2. That passes the command to Site::callAsLogin(), which adds the login's age and retries after a lost reply.
+     *
      * @param list<string|int> $options
      * @param array<string, list<int>> $optional see Connection::call()
      * @return array<mixed> the reply as a map
@@ -179,13 +189,14 @@ final class Renewal
         array $optional,
     ): array {
         $site = $this->session->site;
-        $send = static fn ($command, #[\SensitiveParameter] $oldId, $options, $expected, $seen) => $site->callAsLogin(
-            ["SESSION.$command", $oldId, ...$options, 'NS', $site->namespace],
-            $user,
-            $since,
-            $seen + $optional,
-        );
-        return Connection::map($this->session->write('ROTATE', $options, $record, $send));
+        $sendAsLogin = static fn ($command, #[\SensitiveParameter] $oldId, $options, $expected, $seen) =>
+            $site->callAsLogin(
+                ["SESSION.$command", $oldId, ...$options, 'NS', $site->namespace],
+                $user,
+                $since,
+                $seen + $optional,
+            );
+        return Connection::map($this->session->write('ROTATE', $options, $record, $sendAsLogin));
     }
 
     /**

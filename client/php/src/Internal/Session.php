@@ -29,7 +29,7 @@ final class Session
     /** The previous user, if rereading the session showed that it had been logged out. */
     public ?string $endedUser = null;
     public Record $record;
-    /** The session's handle, if a reply has named it. */
+    /** The name by which device lists show the session, if a reply has told it. It outlasts ids, and opens nothing. */
     public ?string $handle = null;
     public int $version = 0;
     /** The version after which updates are protected from this request's writes by the server. */
@@ -37,8 +37,11 @@ final class Session
     /** @var array<true> The fields of earlier updates that this request has not read, as keys. It never writes them. */
     public array $updated = [];
     /**
-     * Whether another request has just replaced the cookie id, or may have. The browser is then about to get a newer
-     * cookie, which a new anonymous session would overwrite. See the rule "a replaced id starts no session".
+     * Whether another request has just replaced the cookie id, or may have. A newer cookie is then probably on its way
+     * to the browser, and a new anonymous session would overwrite it: the rule "a replaced id starts no session".
+     *
+     * If that cookie or the server's reply was lost, the browser keeps the old id. After Site::LATE_REQUEST_MS, its
+     * requests count as a reuse like a thief's, so `on-reuse revoke` ends the session that it has missed.
      */
     public bool $cookieWasReplaced = false;
     /** The id under which this request has resumed a remembered session. Other tabs may get it too. */
@@ -104,7 +107,8 @@ final class Session
                 $this->reset(cookieWasReplaced: true);
                 return false;
             }
-            // The id was replaced too long ago for a late request. Repeat the read, so that the server counts a reuse.
+            // The id was replaced too long ago for a late request. Repeat the read without NOREUSE, so that the server
+            // counts a possible theft: see Site::NO_REUSE.
             $reply = $this->site->call('GET', $id, $options, $expected);
         }
         if ($reply === null) {
@@ -204,7 +208,7 @@ final class Session
 
     /**
      * Saves the changes. If no session is stored yet, creates an anonymous one, unless the request is late. If the
-     * session has ended, the changes are dropped.
+     * session has ended, the changes are dropped. In the state Unknown, they are sent under the old id: see adopt().
      *
      * @param array<mixed> $data
      */
@@ -366,7 +370,10 @@ final class Session
         $this->updated = [];
     }
 
-    /** Records what the server has stored. */
+    /**
+     * Records what the server has stored. This also ends the state Unknown, on purpose: the server has just accepted
+     * the old id, and no response carries the unconfirmed one, so the old id is the best that the browser can have.
+     */
     public function adopt(#[\SensitiveParameter] string $id, string $user, int $version, Record $record): void
     {
         $this->id = $id;
@@ -394,6 +401,8 @@ final class Session
      *
      * If the reply is lost, Connection::callWithRetry() sends the same command once more, which finds the id taken if
      * the first attempt has stored it. If that reply is lost too, this throws, and the request keeps its previous id.
+     * The server may then have a session whose id no browser gets. A user's is listed as a device, and counts toward
+     * her session limit, until it times out or is ended.
      *
      * @param array<mixed> $data
      */
@@ -507,7 +516,7 @@ final class Session
         if ($record !== null) {
             array_push($options, ...$record->changesFrom($this->record, $this->site->codec, $this->updated));
         }
-        // With SEEN, a write under an id that was replaced meanwhile also counts as no reuse.
+        // With SEEN, a write under an id that was replaced meanwhile also counts as no reuse: see Site::NO_REUSE.
         $seen = ['SEEN' => [$this->seen]];
         $expected = fn (mixed $reply): bool => $reply === $this->version + 1;
         try {

@@ -12,6 +12,10 @@ final class Site
     public const MAX_SECONDS = 315360000;
     /** How long after an id's replacement a request that left with it may still arrive. */
     public const LATE_REQUEST_MS = 10000;
+    /**
+     * A *reuse* is a command with a replaced id whose grace period is over. It may be a thief's, so the server counts
+     * it, and under the policy `on-reuse revoke` ends the session. With NOREUSE, it only answers `REPLACED <ms ago>`.
+     */
     public const NO_REUSE = ['NOREUSE' => []];
     private const MAX_READS = 256;
 
@@ -56,7 +60,8 @@ final class Site
     }
 
     /**
-     * Sends `SESSION.<command> id ... NS namespace`.
+     * Sends `SESSION.<command> id ... NS namespace`. A lost reply throws at once, because not every such command can
+     * be repeated, and a failed read or save leaves the browser's id valid.
      *
      * @param list<string|int> $options
      * @param (\Closure(mixed): ?bool)|null $expected see Connection::call()
@@ -74,7 +79,8 @@ final class Site
     }
 
     /**
-     * Sends PUT or ROTATE, which fails with REVOKED if `$user` was logged out everywhere after `$since`.
+     * Sends PUT or ROTATE, which fails with REVOKED if `$user` was logged out everywhere after `$since`. Unlike
+     * call(), this retries once after a lost reply, because only that reply confirms the browser's new id.
      *
      * @param list<string|int> $args
      * @param RequestStart|int|null $since the request's start, or the login time in Unix milliseconds

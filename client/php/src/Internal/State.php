@@ -15,6 +15,9 @@ enum State
     case Superseded;
     /** The session ended during the request, so writes are dropped. */
     case Ended;
-    /** The replies to a login or renewal were lost, so the server may have moved the session to the unconfirmed id. */
+    /**
+     * The replies to a login or renewal were lost, so the server may have moved the session to the unconfirmed id. That
+     * id is not kept anywhere: the request and the browser go on with the old one.
+     */
     case Unknown;
 }

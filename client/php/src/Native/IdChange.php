@@ -229,10 +229,15 @@ final class IdChange
     /**
      * The page has closed the session, another request has logged the user out, and the page has then started the
      * session again and written its old data back. That is no new login: the rule "what has ended stays ended".
+     *
+     * Within one request, the state is Ended, and the write is dropped like any other. A command-line worker gets a new
+     * state at each session_start(), in which only `endedUser` tells of the logout. Its write may be meant as another
+     * browser's login, so it must not fail silently.
      */
     private function dropStaleLogin(): void
     {
-        if ($this->session->state !== State::Ended) {
+        $isLaterStartOfWorker = $this->session->state !== State::Ended;
+        if ($isLaterStartOfWorker) {
             throw Session::ended();
         }
         error_log("Cloakroom: a login was not saved: the request's session has ended. " . RequestStart::ADVICE);

@@ -19,11 +19,12 @@ use Symfony\Component\Security\Http\RememberMe\ResponseListener;
 use Symfony\Component\Security\Http\RememberMe\SignatureRememberMeHandler;
 
 /**
- * @internal Follows what a firewall does with `remember_me` cookies in one request. SecurityListener calls:
+ * @internal Follows a firewall's logins and logouts in one request, and what they do to `remember_me` cookies. Each
+ * login is stored from here, also one without such a cookie. SecurityListener calls:
  *
  *     for an automatic login         check(), and logIn() once Symfony has accepted the cookie
  *     for another login, a logout    afterLogin() or afterLogout(), which only record it
- *     before the session is saved    settle(), which acts on that record
+ *     before the session is saved    storeLoginAndLinks(), which acts on that record
  *     after it is saved              withdrawOutdated()
  */
 final class RememberMe
@@ -36,7 +37,7 @@ final class RememberMe
     private bool $isIgnored = false;
     /** The response's cookie for which CookieLinks::$sent is final. */
     private ?Cookie $settled = null;
-    /** What the firewall has done since the last settle(). */
+    /** What the firewall has done since the last storeLoginAndLinks(). */
     private ?FirewallAction $action = null;
 
     public function __construct(
@@ -115,7 +116,7 @@ final class RememberMe
     }
 
     /** Stores the session, links a new cookie to it, and ends the cookies that a login or logout has replaced. */
-    public function settle(): void
+    public function storeLoginAndLinks(): void
     {
         $action = $this->action;
         $this->action = null;

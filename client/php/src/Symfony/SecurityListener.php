@@ -71,7 +71,7 @@ final class SecurityListener implements EventSubscriberInterface
             LoginSuccessEvent::class => [['onLogin', 256], ['afterRenewal', -1]],
             LoginFailureEvent::class => ['onFailure', 4096],
             LogoutEvent::class => ['onLogout', 256],
-            KernelEvents::RESPONSE => [['beforeSave', -999], ['afterSave', -1001]],
+            KernelEvents::RESPONSE => [['storeLoginAndLinkCookie', -999], ['afterSave', -1001]],
         ];
     }
 
@@ -166,7 +166,11 @@ final class SecurityListener implements EventSubscriberInterface
         $this->rememberMe()->afterLogout();
     }
 
-    public function beforeSave(ResponseEvent $event): void
+    /**
+     * Stores a firewall's login or logout, with or without "remember me", just before Symfony would save the session.
+     * A `remember_me` cookie can only be linked once its session is stored. An ordinary page is left to Symfony's save.
+     */
+    public function storeLoginAndLinkCookie(ResponseEvent $event): void
     {
         $request = $event->getRequest();
         $cookie = $request->attributes->get(ResponseListener::COOKIE_ATTR_NAME);
@@ -181,7 +185,7 @@ final class SecurityListener implements EventSubscriberInterface
             return;
         }
         try {
-            $this->rememberMe($request)->settle();
+            $this->rememberMe($request)->storeLoginAndLinks();
         } catch (StoreException $e) {
             $state = $this->store->requestState();
             if (!$state?->open) {
@@ -243,7 +247,7 @@ final class SecurityListener implements EventSubscriberInterface
         $key = $request->attributes->get(Tokens::KEY);
         if ($token?->getUser() && $key) {
             $request->getSession()->set($key, serialize($token));
-            $this->rememberMe()->settle();
+            $this->rememberMe()->storeLoginAndLinks();
         }
     }
 
