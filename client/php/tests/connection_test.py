@@ -1,6 +1,6 @@
 """Tests that replies always reach the right command, and that errors never hold a session id."""
 
-from pages import Browser, Pages
+from pages import Browser, Pages, refusing
 from tap import Fault
 
 
@@ -95,6 +95,27 @@ class Connections(Pages):
             $other->rawCommand('CLIENT', 'KILL', 'ID', $connection->call(['CLIENT', 'ID']));
             return [$connection->callWithRetry(['ACL', 'WHOAMI']), $redis->get('key')];"""),
                          ["web", "mine"])
+
+
+class Fallbacks(Pages):
+    def test_other_devices_end_on_a_server_without_excepthandle(self) -> None:
+        self.page(self.LOGIN)
+        self.page(self.LOGIN, other := Browser(self.app))
+        errors = iter([b"-ERR unknown option 'EXCEPTHANDLE'\r\n"])
+        with self.app.tap.calling(
+                lambda name: next(errors, None) if name == b"SESSION.REVOKE" else None):
+            self.assertEqual(self.page("return start()->endOtherDevices();"), 1)
+        self.assertEqual([self.session(), self.session(other)], [{"user": "ana"}, []])
+
+    def test_updated_fields_are_unknown_if_the_server_refuses_the_id(self) -> None:
+        """Another request may just have replaced the id, or the account may lack the right."""
+        code = f"""$redis = new Redis(); $redis->connect('127.0.0.1', {self.app.tap.port});
+            $connection = Cloakroom\\Internal\\Connection::to($redis);
+            $users = new Cloakroom\\Internal\\Users($connection, 'shop');
+            return $users->updatedSince(str_repeat('x', 40), 1);"""
+        for error in ("REPLACED 5", "NOPERM no access"):
+            with refusing(self.app, error, "GET"):
+                self.assertIsNone(self.page(code), error)
 
 
 class Errors(Pages):

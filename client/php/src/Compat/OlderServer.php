@@ -81,6 +81,12 @@ final class OlderServer
         return $error->is('ERR');
     }
 
+    /** Servers before 0.4.0 lack the option EXCEPTHANDLE of SESSION.REVOKE. They get EXCEPT with the id instead. */
+    public static function lacksExceptHandle(StoreException $error): bool
+    {
+        return $error->unknownOption() === 'EXCEPTHANDLE';
+    }
+
     /** Servers before 0.4.0 lack the option NOSYNC of SESSION.REVOKE. */
     public static function lacksNoSync(StoreException $error): bool
     {

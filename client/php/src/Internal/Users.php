@@ -4,9 +4,11 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
+use Cloakroom\Compat\OlderServer;
 use Cloakroom\Device;
 use Cloakroom\Ended;
 use Cloakroom\RecentAddress;
+use Cloakroom\StoreException;
 
 /** @internal The commands that act on all of a user's sessions. An empty user id matches no sessions. */
 final class Users
@@ -118,8 +120,7 @@ final class Users
         try {
             return $this->revoke($user, $handle === null ? ['ALL', 'EXCEPT', $id] : ['ALL', 'EXCEPTHANDLE', $handle]);
         } catch (StoreException $e) {
-            // Servers before 0.4.0 lack EXCEPTHANDLE.
-            if ($e->unknownOption() !== 'EXCEPTHANDLE') {
+            if (!OlderServer::lacksExceptHandle($e)) {
                 throw $e;
             }
             return $this->revokeOthers($user, handle: null, id: $id);
