@@ -66,13 +66,11 @@ final class DuplicateLogin
     private function isPossible(string $user): bool
     {
         $session = $this->session;
-        if ($session->isStored()) {
-            return $session->id === $session->cookieId && $session->canContinueAs($user);
+        // A late request has no session, or an anonymous one that a LoginMarker has let it start.
+        if ($session->cookieWasReplaced && $session->user === '') {
+            return $this->findFirst($user) !== null;
         }
-        if (!$session->cookieWasReplaced) {
-            return false;
-        }
-        return $this->findFirst($user) !== null;
+        return $session->isStored() && $session->id === $session->cookieId && $session->canContinueAs($user);
     }
 
     /** Returns the session of the first request, if it has stored one. */

@@ -17,6 +17,8 @@ final class Login
 {
     /** Whether this login replaces another of the user's sessions, and is therefore exempt from the session limit. */
     public bool $replacesDevice = false;
+    /** Whether the login that is being stored has checked no credential. */
+    public bool $isAutomatic = false;
     /** When the password was checked, in Unix milliseconds, if that was in an earlier request. */
     public ?int $authAt = null;
     /** @var list<string> The secrets in the browser's remember cookies, if the login has checked a password. */
@@ -52,6 +54,16 @@ final class Login
     public function logIn(string $user, array $data, #[\SensitiveParameter] string $id): void
     {
         $this->store($user, $data, $id, $this->since());
+        $this->markAnonymousLogin();
+    }
+
+    /** Leaves a LoginMarker, if the login that was just stored has checked a credential and replaced a visitor's id. */
+    public function markAnonymousLogin(): void
+    {
+        $session = $this->session;
+        if (!$this->isAutomatic && $session->userRead === '' && $session->cookieId !== null) {
+            (new LoginMarker($session->site, $session->cookieId))->write();
+        }
     }
 
     /**

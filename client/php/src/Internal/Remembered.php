@@ -195,6 +195,7 @@ final class Remembered
     ): void {
         $login = $this->session->login();
         $login->authAt = $issued;
+        $login->isAutomatic = true;
         try {
             $this->logInAsTab($cookie, $user, $data);
         } catch (StoreException $e) {
@@ -207,6 +208,7 @@ final class Remembered
             $this->logInAsTab($cookie, $user, $data);
         } finally {
             $login->authAt = null;
+            $login->isAutomatic = false;
         }
     }
 

@@ -55,6 +55,8 @@ final class Session
     /** @var array<string, int>|null The session's timestamps at the last read, until the lifetime is updated. */
     public ?array $times = null;
 
+    /** Whether a login marker lets this request start a session although it is late. */
+    private bool $isAdmitted = false;
     private ?Login $login = null;
     private ?Renewal $renewal = null;
 
@@ -215,7 +217,7 @@ final class Session
     public function commit(array $data): void
     {
         if ($this->state === State::New) {
-            if (!$this->cookieWasReplaced) {
+            if (!$this->cookieWasReplaced || $this->isAdmitted) {
                 $this->create($this->id, '', $data);
             }
         } elseif ($this->state !== State::Ended) {
@@ -232,6 +234,18 @@ final class Session
             if ($latest === null) {
                 $this->state = State::Superseded;
             }
+        }
+    }
+
+    /**
+     * Lets commit() start a session for a late request, if LoginMarker allows it. Call it only if there is something to
+     * store. A request that has read its session before the id was replaced is never admitted.
+     */
+    public function admitLatePage(): void
+    {
+        $arrivedLate = $this->cookieWasReplaced && $this->userRead === null && $this->cookieId !== null;
+        if ($arrivedLate && $this->state === State::New) {
+            $this->isAdmitted = (new LoginMarker($this->site, $this->cookieId))->admitsRequest();
         }
     }
 
@@ -347,6 +361,7 @@ final class Session
     public function reset(bool $cookieWasReplaced = false): void
     {
         $this->cookieWasReplaced = $cookieWasReplaced;
+        $this->isAdmitted = false;
         $this->begin(Ids::make(), '', 0, new Record());
         $this->state = State::New;
         $this->renewal = null;

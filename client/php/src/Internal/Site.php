@@ -25,6 +25,8 @@ final class Site
     public array $previousSecrets = [];
     /** @var (\Closure(): string)|null Returns the request's method and path, if `$_SERVER` may not have them. */
     public ?\Closure $route = null;
+    /** @var (\Closure(): ?array<string, ?string>)|null Likewise returns its headers, by lowercase name. */
+    public ?\Closure $headers = null;
 
     /** @var array<string, array{array<string>, int}> The fields and versions that read() returned, by id digest. */
     private array $reads = [];

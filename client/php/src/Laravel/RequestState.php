@@ -328,6 +328,9 @@ final class RequestState
         }
         $newId = $id ?? $session->login()->derivedId($user, $isReauth) ?? $session->makeId($user);
         $session->login()->reauth($data, $newId);
+        if ($logins && $session->user === '') {
+            $session->login()->markAnonymousLogin();
+        }
         $this->loginId = $id === null ? $session->id : null;
     }
 

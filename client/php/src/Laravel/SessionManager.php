@@ -56,6 +56,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $site->secret = (string) $this->config['app.key'];
         $site->previousSecrets = array_values(array_filter((array) $this->config['app.previous_keys']));
         $site->route = static fn (): string => request()->method() . ' ' . request()->url();
+        $site->headers = static fn (): array => array_map(current(...), request()->headers->all());
         return new Store($config['cookie'], $site, new Handler($site, $json), $rememberMe);
     }
 

@@ -261,6 +261,7 @@ final class Store extends \Illuminate\Session\Store
         if ($session->isStored()) {
             $state->commit($this->attributes);
         } elseif ($state->isWorthStoring($this->attributes)) {
+            $session->admitLatePage();
             $this->unanswered()->commit($this->attributes);
         }
         if ($recallers || $state->links) {

@@ -176,6 +176,7 @@ final class IdChange
     {
         $state = $this->state;
         $session = $this->session;
+        $session->login()->isAutomatic = $this->isAutomatic($data);
         if (!$this->isReauth) {
             $session->login()->prepareAnonymousLogin();
         }
@@ -189,6 +190,9 @@ final class IdChange
         }
         $state->requireDelivery($id);
         $session->login()->reauth($data, $id);
+        if (!$this->isReauth && $session->user === '') {
+            $session->login()->markAnonymousLogin();
+        }
     }
 
     /**
@@ -206,6 +210,7 @@ final class IdChange
             return;
         }
         $this->requireInheritedLogins($data);
+        $session->login()->isAutomatic = $this->isAutomatic($data);
         if ($this->successor !== null) {
             // The cookie has an interim id, which leads to this one.
             $session->login()->logIn($user, $data, $this->successor);
@@ -329,11 +334,16 @@ final class IdChange
     }
 
     /** @param array<mixed> $data */
+    private function isAutomatic(array $data): bool
+    {
+        return (bool) preg_grep('/^\S*RememberMeToken /', Tokens::newLogins($data, $this->state->stored));
+    }
+
+    /** @param array<mixed> $data */
     private function loginId(string $user, array $data): string
     {
         // SecurityListener stores the automatic logins whose cookies it can link, so they do not get here.
-        $isAutomatic = preg_grep('/^\S*RememberMeToken /', Tokens::newLogins($data, $this->state->stored));
-        if ($isAutomatic) {
+        if ($this->isAutomatic($data)) {
             error_log(Remembered::UNLINKED_WARNING . ": use SecurityListener, and Symfony's own authenticator");
             return $this->session->makeId($user);
         }

@@ -406,6 +406,9 @@ final class RequestState
             $session->removeUser($data);
         }
         $this->storeNewId($data);
+        if ($data && $session->cookieWasReplaced && !$this->cookie->isTooLate()) {
+            $session->admitLatePage();
+        }
         if ($data || $session->isStored()) {
             $session->commit($data);
         }

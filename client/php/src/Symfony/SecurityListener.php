@@ -58,6 +58,10 @@ final class SecurityListener implements EventSubscriberInterface
             $request = $requests->getMainRequest();
             return "{$request?->getMethod()} {$request?->getBaseUrl()}{$request?->getPathInfo()}";
         };
+        $store->site->headers = static function () use ($requests): ?array {
+            $request = $requests->getMainRequest();
+            return $request === null ? null : array_map(current(...), $request->headers->all());
+        };
     }
 
     /** Lists the event listeners. Response priorities are relative to Symfony's session save, which runs at -1000. */
