@@ -42,7 +42,7 @@ trait Devices
         return $this->revoke($user, $handle) > 0;
     }
 
-    /** Logs out the user's other devices, and returns the number of ended sessions. */
+    /** Logs out the user's other devices and the copies of this one's remember cookie. Returns the session count. */
     public function endOtherDevices(): int
     {
         $session = $this->current();
@@ -50,6 +50,7 @@ trait Devices
             return 0;
         }
         $this->beforeRevoking($session->user);
+        $this->endCookieCopies();
         return $session->site->users()->revokeOthers($session->user, $session->findHandle(), $session->id);
     }
 
@@ -108,6 +109,9 @@ trait Devices
 
     /** Invalidates other credentials, such as "remember me" cookies, that could log the devices in again. */
     abstract private function beforeRevoking(string $user): void;
+
+    /** Has the response replace this device's remember cookies, so that their copies end. */
+    abstract private function endCookieCopies(): void;
 
     abstract private function sessionKeys(): Keys;
 

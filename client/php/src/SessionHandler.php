@@ -62,6 +62,8 @@ final class SessionHandler extends HandlerBase implements
 
     /** @internal A callback that runs before each device method. Symfony\SecurityListener sets it. */
     public ?\Closure $beforeDeviceCall = null;
+    /** @internal Implements endCookieCopies(). Symfony\SecurityListener sets it. */
+    public ?\Closure $onEndCookieCopies = null;
     /** @internal The request's start, which PHP does not know in a worker. Symfony\SecurityListener sets it. */
     public ?RequestStart $requestStart = null;
     /** @internal */
@@ -426,6 +428,11 @@ final class SessionHandler extends HandlerBase implements
 
     private function beforeRevoking(string $user): void
     {
+    }
+
+    private function endCookieCopies(): void
+    {
+        $this->onEndCookieCopies?->__invoke();
     }
 
     private function sessionKeys(): SessionKeys

@@ -45,6 +45,12 @@ final class StoreException extends \RuntimeException
         return $this->is('', 'UNCERTAIN');
     }
 
+    /** @internal Whether a limit has refused the command, which may therefore succeed later. */
+    public function isOverLimit(): bool
+    {
+        return $this->is('SESSLIMIT', 'QUOTA', 'OOM');
+    }
+
     /** @internal Returns the option that the server does not know, or an empty string for any other error. */
     public function unknownOption(): string
     {

@@ -1,15 +1,58 @@
 """Tests ids and cookies in PHP's managed handler, before and after the headers are sent."""
 
 import base64
+import hashlib
 import time
 
-from pages import DAY, Browser, Pages
+from pages import DAY, Browser, Pages, refusing
 
 UNKNOWN = "a1" * 16
 FLUSH = "echo 'null'; ob_flush(); flush();"
 RENEW = "session_regenerate_id(true);"
 FACTOR = "$_SESSION['mfa'] = true;"
 WAIT = "stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . $_GET['gate']));"
+
+
+class LoginMarker(Pages):
+    FORM = "start(); $_SESSION['csrf'] = 1;"
+    SUBMIT = f"start(secret: 'made up'); $_SESSION['user'] = 'ana'; {RENEW}"
+
+    def double_click(self) -> None:
+        """The browser drops the reply to its login, and so keeps the visitor's id."""
+        self.page(self.FORM)
+        self.page(self.SUBMIT, self.browser.copy())
+
+    def test_next_form_gets_a_session_unless_its_headers_are_sent(self) -> None:
+        self.double_click()
+        self.page(f"start(); {FLUSH} $_SESSION['csrf'] = 2;")
+        self.assertFalse(self.browser.got_cookie)
+        self.page(self.FORM)
+        self.assertEqual(self.session(), {"csrf": 1})
+
+    def test_duplicate_joins_even_after_it_has_started_a_session(self) -> None:
+        self.double_click()
+        self.page(f"""start(secret: 'made up'); $_SESSION['tries'] = 1; session_commit();
+            session_start(); $_SESSION['user'] = 'ana'; {RENEW}""")
+        self.assertEqual((self.session()["user"], self.listed()["handle"]),
+                         ("ana", self.stored()["handle"]))
+
+    def test_login_succeeds_if_its_marker_is_refused(self) -> None:
+        self.page(self.FORM)
+        with refusing(self.app, "QUOTA no room", "PUT"):
+            self.page(self.SUBMIT)
+        self.assertEqual(self.session()["user"], "ana")
+
+    def test_no_cookie_reaches_the_marker(self) -> None:
+        self.double_click()
+        marker = "~login:" + hashlib.sha256(f"shop\0{self.id()}".encode()).hexdigest()
+        drop_in = f"""$redis = new Redis(); $redis->connect('127.0.0.1', {self.place.port});
+            session_set_save_handler(new Cloakroom\\DropInHandler($redis, 'shop'));
+            session_start();"""
+        name = self.browser.cookie.partition("=")[0]
+        for start in ("start();", drop_in):
+            self.browser.cookie = f"{name}={marker}"
+            self.page(f"{start} session_destroy();")
+            self.assertTrue(self.place.call("SESSION.GET", marker, "NOTOUCH"))
 
 
 class Cookies(Pages):

@@ -1,16 +1,18 @@
 """Tests Laravel's "remember me" cookies, beyond the walks in tests/stores."""
 
 import json
+import re
+import time
 
 from laravel_test import WAIT, LaravelCase
-from pages import NAMESPACE, Browser, named, refusing, restarted, without_secrets
+from pages import DAY, NAMESPACE, Browser, named, refusing, restarted, without_secrets
 
 WHO = "return Auth::id();"
 ADMIN = "auth('admin')->loginUsingId('chief', true);"
 BOTH = "return [auth('admin')->id(), Auth::id()];"
 
 
-class RememberMe(LaravelCase):
+class RememberCase(LaravelCase):
     def remembered(self, browser: Browser) -> str | None:
         """Returns the user who is logged in after the browser loses its session cookie."""
         return self.page(WHO, restarted(browser))
@@ -25,6 +27,8 @@ class RememberMe(LaravelCase):
         self.page(self.REMEMBER, browser, config=json.dumps({"session.driver": "redis"}))
         return restarted(browser)
 
+
+class RememberMe(RememberCase):
     def test_automatic_login_keeps_the_device_and_is_no_password_check(self) -> None:
         self.page(self.REMEMBER + "session(['factor' => true]);")
         before, old = self.listed(), self.browser.copy()
@@ -67,7 +71,7 @@ class RememberMe(LaravelCase):
 
     def test_password_login_continues_the_device_and_ends_its_old_cookie(self) -> None:
         self.policy("max", 1, "on-limit", "reject")
-        for code, user in ((self.REMEMBER, "ana"), (self.LOGIN, None)):
+        for code in (self.REMEMBER, self.LOGIN):
             for before in ("", "session(['cart' => 3]);", WHO):
                 self.place.call("FLUSHALL")
                 self.page(self.REMEMBER, stolen := Browser(self.app))
@@ -75,7 +79,8 @@ class RememberMe(LaravelCase):
                 self.page(before, browser)
                 self.page(code, browser)
                 self.assertEqual(self.handles() == handles, "cart" not in before)
-                self.assertEqual([self.remembered(stolen), self.remembered(browser)], [None, user])
+                self.assertEqual([self.remembered(stolen), self.remembered(browser)],
+                                 [None, "ana"])
 
     def test_login_as_another_user_ends_the_remembered_device(self) -> None:
         self.page(self.REMEMBER)
@@ -94,7 +99,7 @@ class RememberMe(LaravelCase):
         self.page(self.REMEMBER)
         for command in ("RESUME", "SET"):
             self.browser = restarted(self.browser)
-            with refusing(self.app, "OOM no memory", command):
+            with refusing(self.app, "ERR failed", command):
                 self.assertEqual(self.status(WHO), 500)
             self.assertEqual(self.page(WHO), "ana")
         self.browser = Browser(self.app)
@@ -205,3 +210,131 @@ class RememberMe(LaravelCase):
             known = len(self.app.log())
             self.page(code, Browser(self.app), own=own)
             self.assertEqual(self.app.log()[known:].count("not tied"), count, code)
+
+
+class FrameworkDecides(RememberCase):
+    WEEK = "Auth::guard()->setRememberDuration(7 * 1440);"
+
+    def days(self, browser: Browser) -> int:
+        """Returns the lifetime of the remember cookie that the last response has set."""
+        seconds = re.search(r"remember_web\w+=[^;]+;[^;]+; Max-Age=(\d+)",
+                            browser.header("Set-Cookie"))[1]
+        return round(int(seconds) / DAY)
+
+    def test_new_secret_keeps_the_cookies_end_and_locks_out_its_copies(self) -> None:
+        for code in ("Auth::login(Auth::user());", self.LOGIN, "Auth::user()->password = 'new';",
+                     "Auth::user(); session()->endOtherDevices();"):
+            for has_session in (True, False):
+                self.setUp()
+                self.page(self.WEEK + self.REMEMBER)
+                stolen, until = self.browser.copy(), self.listed()["remembered"]
+                self.page(code, browser := self.browser if has_session else restarted(stolen))
+                self.assertEqual(self.days(browser), 7, code)
+                self.assertAlmostEqual(self.listed()["remembered"], until, delta=2000)
+                self.assertEqual([self.remembered(stolen), self.page(WHO, browser),
+                                  self.remembered(browser)], [None, "ana", "ana"], code)
+
+    def test_ending_other_devices_ends_a_cookie_that_the_browser_has_lost(self) -> None:
+        self.page(self.REMEMBER)
+        stolen = self.browser.copy()
+        self.browser.other_cookies.clear()
+        self.page("session()->endOtherDevices();")
+        self.assertEqual([self.remembered(stolen), self.page(WHO)], [None, "ana"])
+
+    def test_login_without_the_box_does_not_revive_an_ended_cookie(self) -> None:
+        self.page(self.REMEMBER)
+        self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *self.handles())
+        self.page(self.LOGIN)
+        self.assertIsNone(self.remembered(self.browser))
+
+    def test_login_without_the_box_can_be_sent_twice(self) -> None:
+        self.page(self.REMEMBER)
+        second = self.browser.copy()
+        with second.slow("/", **self.words(WAIT + self.LOGIN)):
+            self.page(self.LOGIN)
+        self.assertEqual([self.remembered(self.browser), self.remembered(second)], ["ana"] * 2)
+
+    def test_untied_cookie_gets_the_guards_duration(self) -> None:
+        self.page(self.WEEK + WHO, browser := self.untied())
+        self.assertEqual(self.days(browser), 7)
+
+    def test_computers_with_the_same_untied_cookie_content_get_their_own_sessions(self) -> None:
+        laptop, phone = self.untied(), self.untied()
+        self.page("Auth::id(); session(['cart' => 3]);", laptop)
+        self.assertEqual(self.page("return [Auth::id(), session('cart')];", phone), ["ana", None])
+
+    def test_rejected_or_deleted_cookie_ends_a_device_only_if_it_has_timed_out(self) -> None:
+        for code in ("file_put_contents('ana.token', Illuminate\\Support\\Str::random(60));" + WHO,
+                     "cookie()->queue(cookie()->forget(Auth::getRecallerName()));"):
+            for is_running in (True, False):
+                self.setUp()
+                self.page("session()->rememberFor(%d);" % (600 if is_running else 1)
+                          + self.REMEMBER)
+                time.sleep(0 if is_running else 1.1)
+                self.page(code, restarted(self.browser))
+                self.assertEqual(len(self.handles()), int(is_running), code)
+                self.assertIsNone(self.remembered(self.browser))
+
+    def test_failure_of_the_database_is_no_rejection(self) -> None:
+        self.page(self.REMEMBER)
+        self.browser = restarted(self.browser)
+        self.assertEqual(self.status("$GLOBALS['outage'] = true;" + WHO), 500)
+        self.assertEqual(self.page(WHO), "ana")
+
+    def test_deleting_a_cookie_works_without_keep(self) -> None:
+        self.page(self.REMEMBER)
+        with refusing(self.app, "ERR wrong number of arguments", "FORGET"):
+            self.page("cookie()->queue(cookie()->forget(Auth::getRecallerName()));")
+
+    def test_automatic_login_over_a_limit_leaves_a_visitor_and_the_cookie(self) -> None:
+        self.page(self.REMEMBER)
+        for error, browser in (("OOM", restarted(self.browser)), ("QUOTA", self.untied()),
+                               ("SESSLIMIT", self.untied())):
+            with refusing(self.app, f"{error} no room", "SET", "PUT"):
+                self.assertIsNone(self.page("csrf_token();" + WHO, browser), error)
+            self.assertEqual(self.page(WHO, browser), "ana")
+
+    def test_logout_by_the_cookie_alone_works_when_memory_is_full(self) -> None:
+        self.page(self.REMEMBER)
+        self.place.call("CONFIG", "SET", "maxmemory", 1)
+        self.addCleanup(self.place.call, "CONFIG", "SET", "maxmemory", 0)
+        self.page("Auth::logout(); session()->invalidate(); csrf_token();", restarted(self.browser))
+        self.assertEqual(self.handles(), [])
+
+
+class SharedHosts(RememberCase):
+    WWW = {"session.domain": "shop.test"}
+    CART = "return [Auth::id(), session('cart')];"
+
+    def on(self, host: dict[str, str], code: str, browser: Browser) -> object:
+        return self.page(code, browser, config=json.dumps(host))
+
+    def test_cookie_with_the_sessions_domain_is_linked(self) -> None:
+        self.on(self.WWW, self.REMEMBER, self.browser)
+        handles = self.handles()
+        self.assertEqual((self.on(self.WWW, WHO, restarted(self.browser)), self.handles()),
+                         ("ana", handles))
+
+    def test_cookie_with_a_wider_domain_ends_no_session_of_another_host(self) -> None:
+        wider = "cookie()->setDefaultPathAndDomain('/', 'shop.test');"
+        for login in (wider + self.REMEMBER, self.REMEMBER):  # the second as in version 0.6.0
+            self.setUp()
+            known = len(self.app.log())
+            self.page(login + "session(['cart' => 3]);")
+            for code in (WHO, WHO, self.LOGIN, "Auth::logoutCurrentDevice();"):
+                self.page(wider + code, restarted(self.browser))
+                self.assertEqual(self.page(wider + self.CART), ["ana", 3], code)
+            self.assertEqual(self.app.log()[known:].count("hosts share it"), 1)
+
+    def test_hosts_with_other_names_keep_their_sessions_until_the_device_ends(self) -> None:
+        help_host = self.WWW | {"session.cookie": "help_session"}
+        for first, second in ((self.WWW, help_host), ({}, help_host),  # as in version 0.6.0
+                              (self.WWW, help_host | {"session.cloakroom.namespace": "help"})):
+            self.setUp()
+            self.on(first, self.REMEMBER + "session(['cart' => 3]);", self.browser)
+            handles, stolen = self.handles(), restarted(self.browser)
+            self.assertEqual(self.on(second, self.CART, self.browser), ["ana", None])
+            self.assertEqual(self.on(self.WWW, self.CART, self.browser), ["ana", 3])
+            self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *handles)
+            self.assertEqual([self.on(host, WHO, stolen.copy()) for host in (self.WWW, second)],
+                             [None, None])

@@ -21,6 +21,7 @@ Auth::provider('anybody', fn () => new class extends Illuminate\\Auth\\DatabaseU
     public function validateCredentials($user, $given) {{ return $given['check'](); }}
     public function rehashPasswordIfRequired($user, $given, $force = false) {{}}
     public function retrieveByToken($id, $token) {{
+        if (isset($GLOBALS['outage'])) throw new RuntimeException('The database is down');
         $user = $this->retrieveById($id);
         return $user->remember_token === $token ? $user : null;
     }}

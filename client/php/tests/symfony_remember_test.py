@@ -1,6 +1,7 @@
 """Tests Symfony's `remember_me` with both of its handlers, beyond the walks in tests/stores."""
 
 import itertools
+import json
 import tempfile
 import time
 
@@ -118,7 +119,7 @@ class Signature(SymfonyCase):
         browser = self.remembered()
         for command in ("LIST", "RESUME", "SET", "REMEMBER"):
             browser = restarted(browser)
-            with refusing(self.app, "OOM no memory", command):
+            with refusing(self.app, "ERR failed", command):
                 self.assertEqual(browser.status("/me"), 500)
             self.assertRegex(browser.other_cookies["REMEMBERME"], "=cloakroom")
             self.assertEqual((browser.user, len(self.handles())), ("ana", 1), command)
@@ -207,6 +208,139 @@ class Signature(SymfonyCase):
             self.assertIn("not tied", app.log())
 
 
+class FrameworkDecides(SymfonyCase):
+    variables = {"PASSWORD": "pw"}
+
+    def remembered(self, app: object = None, **query: object) -> Browser:
+        browser = Browser(app or self.app)
+        browser.get("/login", user="ana", password="pw", _remember_me=1, **query)
+        return browser
+
+    def until(self) -> list[int]:
+        return [named(each).get("remembered", 0)
+                for each in self.place.call("SESSION.LIST", NAMESPACE, "ana")[1]]
+
+    def test_new_secret_keeps_the_cookies_end_and_locks_out_its_copies(self) -> None:
+        for (path, query), has_session in itertools.product(
+                (("/end-others", {}), ("/calls", {"calls": json.dumps([["password", "new"]])}),
+                 ("/login", {"user": "ana", "password": "pw", "no_badge": 1})), (True, False)):
+            self.setUp()
+            browser = self.remembered()
+            stolen, (until,) = restarted(browser), self.until()
+            browser = browser if has_session else restarted(browser)
+            browser.get(path, **query)
+            self.assertAlmostEqual(*self.until(), until, delta=3000)
+            self.assertEqual((stolen.user, browser.user, restarted(browser).user),
+                             (None, "ana", "ana"), (path, has_session))
+
+    def test_ending_other_devices_replaces_the_cookies_of_all_firewalls(self) -> None:
+        browser = self.remembered()
+        browser.get("/staff/login", user="root", _remember_me=1)
+        stolen = browser.copy()
+        browser.get("/end-others")
+        self.assertEqual([restarted(each).get(path)["user"] for each in (stolen, browser)
+                          for path in ("/me", "/staff/me")], [None, None, "ana", "root"])
+
+    def test_ending_other_devices_can_be_sent_twice(self) -> None:
+        first = self.remembered()
+        browsers = [first, first.copy()]
+        for browser in browsers:
+            browser.get("/end-others")
+        self.assertEqual([restarted(each).user for each in browsers], ["ana"] * 2)
+
+    def test_ending_other_devices_ends_a_cookie_that_the_browser_has_lost(self) -> None:
+        browser = self.remembered()
+        stolen = restarted(browser)
+        browser.other_cookies.clear()
+        browser.get("/end-others")
+        self.assertEqual((stolen.user, browser.user), (None, "ana"))
+
+    def test_ending_other_devices_links_an_untied_cookie_only_of_the_own_user(self) -> None:
+        usual = self.enterContext(self.start("usual"))
+        for name, user in (("ana", "ana"), ("bob", None)):
+            self.setUp()
+            (old := Browser(usual)).get("/login", user=name, _remember_me=1)
+            self.place.call("SESSION.REVOKEALL", NAMESPACE)
+            browser = self.login()
+            browser.other_cookies = dict(old.other_cookies)
+            browser.get("/end-others")
+            self.assertEqual((restarted(old, self.app).user, restarted(browser).user), (None, user))
+
+    def test_login_that_leaves_the_cookie_ends_another_users_device(self) -> None:
+        browser = restarted(self.remembered())
+        browser.get("/login", user="bob", no_badge=1)
+        self.assertEqual((self.handles(), restarted(browser).user), ([], None))
+
+    def test_mistyped_password_ends_a_device_only_if_it_has_timed_out(self) -> None:
+        for seconds, until in ((600, [0]), (1, [])):
+            self.setUp()
+            browser = restarted(self.remembered(remember=seconds))
+            time.sleep(0 if until else 1.1)
+            self.assertEqual(browser.status("/login", user="ana", password="wrong"), 401)
+            self.assertEqual(self.until(), until)
+
+    def test_rejected_cookie_ends_its_timed_out_device(self) -> None:
+        changed = self.enterContext(self.start(more={"PASSWORD": "new"}))
+        browser = self.remembered(remember=1)
+        time.sleep(1.1)
+        with refusing(changed, "ERR wrong number of arguments", "FORGET"):
+            self.assertEqual((restarted(browser, changed).user, len(self.handles())), (None, 1))
+        self.assertEqual((restarted(browser, changed).user, self.handles()), (None, []))
+
+    def test_automatic_login_over_a_limit_leaves_a_visitor_and_the_cookie(self) -> None:
+        untied = restarted(self.remembered(self.enterContext(self.start("usual"))), self.app)
+        for error, browser in (("OOM", restarted(self.remembered())), ("QUOTA", untied.copy()),
+                               ("SESSLIMIT", untied.copy())):
+            browser.agent = error
+            with refusing(self.app, f"{error} no room", "RESUME", "PUT"):
+                self.assertIsNone(browser.user, error)
+            self.assertEqual(browser.user, "ana")
+
+    def test_logout_by_the_cookie_alone_works_when_memory_is_full(self) -> None:
+        browser = restarted(self.remembered())
+        self.place.call("CONFIG", "SET", "maxmemory", 1)
+        self.addCleanup(self.place.call, "CONFIG", "SET", "maxmemory", 0)
+        self.assertEqual((browser.status("/sign-out"), self.handles()), (302, []))
+
+    def test_computers_with_the_same_untied_cookie_get_their_own_sessions(self) -> None:
+        laptop = restarted(self.remembered(self.enterContext(self.start("usual"))), self.app)
+        phone = laptop.copy()
+        laptop.agent = "Laptop"
+        laptop.get("/set", key="cart", value="3")
+        self.assertEqual(phone.sees("cart"), ("ana", None))
+
+    def test_cookie_with_a_wider_domain_ends_no_session_of_another_host(self) -> None:
+        wider = self.enterContext(self.start(more={"REMEMBER_DOMAIN": "shop.test"}))
+        for app in (wider, self.app):  # the second links it, as version 0.6.0 does
+            self.setUp()
+            known = len(wider.log())
+            www = self.remembered(app).copy(wider)
+            www.get("/set", key="cart", value="3")
+            self.assertEqual(restarted(www).user, "ana")
+            for path in ("/login", "/sign-out"):
+                restarted(www).status(path, user="ana", password="pw")
+                self.assertEqual(www.sees("cart"), ("ana", "3"), path)
+            self.assertEqual(wider.log()[known:].count("hosts share it"), 1)
+
+    def test_hosts_with_other_names_keep_their_sessions_until_the_device_ends(self) -> None:
+        domains = {"REMEMBER_DOMAIN": "shop.test", "SESSION_DOMAIN": "shop.test"}
+        www = self.enterContext(self.start(more=domains))
+        same, other = (self.enterContext(self.start(more=domains | {"SESSION_NAME": "help"} | more))
+                       for more in ({}, {"OTHER_NAMESPACE": "help"}))
+        for first, second in ((www, same), (self.app, same), (www, other)):
+            self.setUp()
+            browser = self.remembered(first)
+            browser.get("/set", key="cart", value="3")
+            handles, browser.app = self.handles(), second
+            self.assertEqual(browser.sees("cart"), ("ana", None))
+            del browser.other_cookies["help"]
+            self.assertEqual(browser.copy(www).sees("cart"), ("ana", "3"))
+            self.assertEqual((restarted(browser, www).user, self.handles().count(*handles)),
+                             ("ana", 1))
+            self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *handles)
+            self.assertEqual([restarted(browser, app).user for app in (www, second)], [None] * 2)
+
+
 class PersistentToken(Signature):
     """The worker keeps its kernel between requests, and each login replaces the token."""
     worker = True
@@ -216,6 +350,13 @@ class PersistentToken(Signature):
         cls.variables = {"TOKENS": cls.enterClassContext(tempfile.TemporaryDirectory()),
                          "TOKENS_AGE": "120"}
         super().setUpClass()
+
+    def test_ending_other_devices_locks_out_a_copy_of_the_own_cookie(self) -> None:
+        browser = self.remembered()
+        stolen = restarted(browser)
+        browser.get("/end-others")
+        self.assertEqual(restarted(browser).user, "ana")
+        self.assertIsNone(stolen.user)
 
     def test_cookie_that_is_not_renewed_keeps_its_device(self) -> None:
         with self.start(more={"TOKENS_AGE": "0"}) as app:

@@ -15,6 +15,7 @@ use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigura
 use Symfony\Component\DependencyInjection\Reference;
 use Symfony\Component\HttpFoundation\Session\Storage\Handler\RedisSessionHandler;
 use Symfony\Component\Routing\Loader\Configurator\RoutingConfigurator;
+use Symfony\Component\Security\Core\User\InMemoryUser;
 
 /** Two firewalls serve the same pages: `staff` below /staff, and `main`. */
 final class Kernel extends \Symfony\Component\HttpKernel\Kernel
@@ -50,8 +51,9 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
             $services->set($handler = RedisSessionHandler::class)->args([$redis, ['ttl' => 14 * 86400]]);
         } else {
             $takeover = new Definition(Takeover::class, [(int) getenv('SWITCHED_AT'), $mode === 'keep', 'sf_s']);
+            $namespace = getenv('OTHER_NAMESPACE') ?: getenv('STORE_NAMESPACE');
             $services->set($handler = SessionHandler::class)
-                ->args([$redis, getenv('STORE_NAMESPACE'), '$takeover' => $mode === 'cloakroom' ? null : $takeover]);
+                ->args([$redis, $namespace, '$takeover' => $mode === 'cloakroom' ? null : $takeover]);
             getenv('RECORD_ADDRESSES') && $services->get($handler)->arg('$recordAddresses', true);
             $user = (new Definition(\Closure::class, [[self::class, 'userId']]))->setFactory('Closure::fromCallable');
             getenv('USER_ID') && $services->get($handler)->arg('$user', $user);
@@ -69,15 +71,17 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
             'error_controller' => Pages::class . '::error',
             'session' => [
                 'handler_id' => $handler, 'storage_factory_id' => 'session.storage.factory.native',
-                'name' => 'sid', 'cookie_lifetime' => 14 * 86400,
+                'name' => getenv('SESSION_NAME') ?: 'sid', 'cookie_lifetime' => 14 * 86400,
+                'cookie_domain' => getenv('SESSION_DOMAIN') ?: '',
             ],
         ]);
-        $rememberMe = ['secret' => 'only for tests'];
+        $rememberMe = ['secret' => 'only for tests', 'domain' => getenv('REMEMBER_DOMAIN') ?: null];
         if (getenv('TOKENS')) {
             $services->set($rememberMe['token_provider'] = RememberMeTokens::class);
         }
         $firewall = ['lazy' => true, 'custom_authenticators' => [Login::class]];
         $container->extension('security', [
+            'password_hashers' => [InMemoryUser::class => 'plaintext'],
             'providers' => ['all' => ['id' => Login::class]],
             'firewalls' => [
                 'staff' => $firewall + ['pattern' => '^/staff/', 'remember_me' => ['name' => 'STAFF'] + $rememberMe],

@@ -15,10 +15,11 @@ use Symfony\Component\Security\Core\User\UserProviderInterface;
 use Symfony\Component\Security\Http\Authenticator\AbstractAuthenticator;
 use Symfony\Component\Security\Http\Authenticator\Passport\Badge\RememberMeBadge;
 use Symfony\Component\Security\Http\Authenticator\Passport\Badge\UserBadge;
+use Symfony\Component\Security\Http\Authenticator\Passport\Credentials\PasswordCredentials;
 use Symfony\Component\Security\Http\Authenticator\Passport\Passport;
 use Symfony\Component\Security\Http\Authenticator\Passport\SelfValidatingPassport;
 
-/** Knows every name, and logs it in without a password. */
+/** Knows every name, and checks a password only if the request has one. */
 final class Login extends AbstractAuthenticator implements UserProviderInterface
 {
     public function __construct(private ?SessionHandler $store = null)
@@ -36,7 +37,12 @@ final class Login extends AbstractAuthenticator implements UserProviderInterface
             stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . $request->query->getInt('early')));
             $request->query->has('begin') && $this->store->beginLogin();
         }
-        return new SelfValidatingPassport(new UserBadge($request->query->get('user')), [new RememberMeBadge()]);
+        $user = new UserBadge($request->query->get('user'));
+        $badges = $request->query->has('no_badge') ? [] : [new RememberMeBadge()];
+        if ($request->query->has('password')) {
+            return new Passport($user, new PasswordCredentials($request->query->get('password')), $badges);
+        }
+        return new SelfValidatingPassport($user, $badges);
     }
 
     public function onAuthenticationSuccess(Request $request, TokenInterface $token, string $firewallName): ?Response
@@ -46,12 +52,12 @@ final class Login extends AbstractAuthenticator implements UserProviderInterface
 
     public function onAuthenticationFailure(Request $request, AuthenticationException $exception): ?Response
     {
-        throw $exception;
+        return $request->query->has('password') ? new Response('{}', 401) : throw $exception;
     }
 
     public function loadUserByIdentifier(string $identifier): UserInterface
     {
-        return new InMemoryUser($identifier, null, ['ROLE_ALLOWED_TO_SWITCH']);
+        return new InMemoryUser($identifier, getenv('PASSWORD') ?: null, ['ROLE_ALLOWED_TO_SWITCH']);
     }
 
     /** Symfony 5.4 requires it. */

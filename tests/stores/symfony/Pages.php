@@ -65,6 +65,12 @@ final class Pages
         return new JsonResponse(null, $isRefused ? 409 : 500);
     }
 
+    private function changePassword(object $user, string $password): void
+    {
+        $owner = get_parent_class($user) ?: $user; // the property is inherited in Symfony 5.4
+        (new \ReflectionProperty($owner, 'password'))->setValue($user, $password);
+    }
+
     private function call(Request $request, string $name, mixed ...$arguments): mixed
     {
         $session = $request->getSession();
@@ -77,6 +83,7 @@ final class Pages
             'order' => array_values(array_intersect(array_keys($session->all()), $arguments)),
             'flash' => $session->getFlashBag()->{array_shift($arguments)}(...$arguments),
             'update' => $this->store->updateAllDevices(...$arguments),
+            'password' => $this->changePassword($this->tokens->getToken()->getUser(), ...$arguments),
             'fail' => throw new \RuntimeException('on purpose'),
             default => $session->$name(...$arguments),
         };

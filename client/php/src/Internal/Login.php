@@ -25,6 +25,8 @@ final class Login
     public array $secrets = [];
     /** @var list<string> The handles of the remembered sessions that a login has ended through these secrets. */
     public array $forgotten = [];
+    /** Whether a login has continued in the session of its duplicate. */
+    public bool $hasJoined = false;
 
     private LoginGuard $guard = LoginGuard::AskServer;
     /** What the last isLive() has found. */
@@ -282,7 +284,8 @@ final class Login
         if (!$this->isDerived($id)) {
             return false;
         }
-        return $this->duplicate->join($user, $data);
+        $this->hasJoined = $this->duplicate->join($user, $data);
+        return $this->hasJoined;
     }
 
     /**

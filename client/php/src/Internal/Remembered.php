@@ -12,6 +12,7 @@ use Cloakroom\StoreException;
  *
  *     issue(), replace()       get the secret for a cookie
  *     forget(), forgetOwn()    end the device of a secret
+ *     release()                ends a secret, but no running session
  *     resumeDevice()           an automatic login with a linked cookie
  *     logInWithout()           an automatic login with a cookie that can resume nothing
  *     logIn()                  a password login that continues the device of the browser's cookie
@@ -35,9 +36,14 @@ final class Remembered
     }
 
     /** @return array{user: string, handle: string}|null the secret's session, or null if there is none */
-    public function find(#[\SensitiveParameter] string $secret): ?array
+    public function find(#[\SensitiveParameter] string $secret, string $origin = ''): ?array
     {
-        return $this->call(['SESSION.RESUME', $this->site->namespace, $secret, 'PEEK']) ?: null;
+        $namespace = CookieScope::namespaceOf($origin, $this->site);
+        if ($namespace === $this->site->namespace) {
+            return $this->call(['SESSION.RESUME', $namespace, $secret, 'PEEK']) ?: null;
+        }
+        // The account may have no rights in another host's namespace, which must not make this object unavailable.
+        return (new self($this->session))->call(['SESSION.RESUME', $namespace, $secret, 'PEEK']) ?: null;
     }
 
     /**
@@ -96,6 +102,17 @@ final class Remembered
     public function forget(#[\SensitiveParameter] string $secret): void
     {
         $this->call(['SESSION.FORGET', $this->site->namespace, $secret]);
+    }
+
+    /** Ends the secret of a cookie that is gone without a logout. Its device ends too, if it has timed out. */
+    public function release(#[\SensitiveParameter] string $secret, string $origin): void
+    {
+        $args = ['SESSION.FORGET', CookieScope::namespaceOf($origin, $this->site), $secret, 'KEEP'];
+        try {
+            $this->site->connection->call($args);
+        } catch (StoreException) {
+            // No error may fail the page, not even that of a server without KEEP. The device then stays listed.
+        }
     }
 
     /**
@@ -182,22 +199,25 @@ final class Remembered
     /**
      * Logs in automatically with a cookie that can resume no session. Tabs that send it together get one session.
      *
+     * @param list<?string> $browser all that tabs have in common and two computers may not: the cookies as they were
+     *     sent, the agent and the address. The remember cookies of two computers can have the same content.
      * @param array<mixed> $data
      * @param int $issued when the cookie was issued, in Unix milliseconds. A later revocation throws REVOKED.
      * @param \Closure(): bool $overrules tells whether such a revocation does not apply to this cookie
      */
     public function logInWithout(
-        #[\SensitiveParameter] string $cookie,
+        #[\SensitiveParameter] array $browser,
         string $user,
         array $data,
         int $issued,
         \Closure $overrules,
     ): void {
+        $fingerprint = serialize($browser);
         $login = $this->session->login();
         $login->authAt = $issued;
         $login->isAutomatic = true;
         try {
-            $this->logInAsTab($cookie, $user, $data);
+            $this->logInAsTab($fingerprint, $user, $data);
         } catch (StoreException $e) {
             $e->throwUnless('REVOKED');
             $isOverruled = $overrules();
@@ -205,7 +225,7 @@ final class Remembered
                 throw $e;
             }
             $login->authAt = null;
-            $this->logInAsTab($cookie, $user, $data);
+            $this->logInAsTab($fingerprint, $user, $data);
         } finally {
             $login->authAt = null;
             $login->isAutomatic = false;
@@ -213,18 +233,18 @@ final class Remembered
     }
 
     /**
-     * A restarted browser opens several tabs at once, all with the same cookie. Each derives the new id from the cookie
-     * and the current period, so the first tab stores the session and the others join it. A period may end between two
-     * tabs, so each first looks under the id of the previous period.
+     * A restarted browser opens several tabs at once, all with the same cookie. Each derives the new id from its
+     * fingerprint and the current period, so the first tab stores the session and the others join it. A period may end
+     * between two tabs, so each first looks under the id of the previous period.
      *
      * @param array<mixed> $data
      */
-    private function logInAsTab(#[\SensitiveParameter] string $cookie, string $user, array $data): void
+    private function logInAsTab(#[\SensitiveParameter] string $fingerprint, string $user, array $data): void
     {
         $period = intdiv(time(), self::TAB_PERIOD_SECONDS);
-        $other = $this->site->current($this->tabId($cookie, $user, $period - 1), $user);
+        $other = $this->site->current($this->tabId($fingerprint, $user, $period - 1), $user);
         if ($other === null) {
-            $this->logInOrJoin($this->tabId($cookie, $user, $period), $user, $data);
+            $this->logInOrJoin($this->tabId($fingerprint, $user, $period), $user, $data);
         } else {
             $this->session->join($other, $data, new Record());
         }
@@ -251,12 +271,12 @@ final class Remembered
         }
     }
 
-    private function tabId(#[\SensitiveParameter] string $cookie, string $user, int $period): string
+    private function tabId(#[\SensitiveParameter] string $fingerprint, string $user, int $period): string
     {
         if ($this->site->secret === '') {
             return Ids::make($user);
         }
-        return Ids::derive($this->site->secret, $user, [$this->site->namespace, $cookie, $period]);
+        return Ids::derive($this->site->secret, $user, [$this->site->namespace, $fingerprint, $period]);
     }
 
     /**

@@ -46,6 +46,8 @@ final class Session
     public bool $cookieWasReplaced = false;
     /** The id under which this request has resumed a remembered session. Other tabs may get it too. */
     public ?string $resumedId = null;
+    /** Whether a limit has refused an automatic login. The visitor's page must then not fail at a limit either. */
+    public bool $wasLoginOverLimit = false;
     /** The number of concurrent writes detected so far. Any of them may have renewed the session id. */
     public int $concurrentWrites = 0;
     /** The new session lifetime in seconds, which is saved with the next write. */
@@ -216,15 +218,13 @@ final class Session
      */
     public function commit(array $data): void
     {
-        if ($this->state === State::New) {
-            if (!$this->cookieWasReplaced || $this->isAdmitted) {
-                $this->create($this->id, '', $data);
+        try {
+            $this->createOrUpdate($data);
+        } catch (StoreException $e) {
+            if (!$this->wasLoginOverLimit || $this->user !== '' || !$e->isOverLimit()) {
+                throw $e;
             }
-        } elseif ($this->state !== State::Ended) {
-            $fields = $this->site->codec->encode($data);
-            if ($this->differsFrom($fields)) {
-                $this->update($this->recordOf($this->id, $this->user, $fields, $this->record->grace), $this->user);
-            }
+            ($this->site->log)("Cloakroom: a visitor's session was not saved: {$e->getMessage()}");
         }
         $this->fitLifetime();
         if ($this->id === $this->resumedId && $this->isCurrent()) {
@@ -575,6 +575,21 @@ final class Session
         // A superseded id must not replace the digest of the current one.
         $digest = $grace?->has($id) ? $this->record->digest : Ids::digest($id);
         return new Record($fields, $lifetime, $digest, $grace);
+    }
+
+    /** @param array<mixed> $data */
+    private function createOrUpdate(array $data): void
+    {
+        if ($this->state === State::New) {
+            if (!$this->cookieWasReplaced || $this->isAdmitted) {
+                $this->create($this->id, '', $data);
+            }
+        } elseif ($this->state !== State::Ended) {
+            $fields = $this->site->codec->encode($data);
+            if ($this->differsFrom($fields)) {
+                $this->update($this->recordOf($this->id, $this->user, $fields, $this->record->grace), $this->user);
+            }
+        }
     }
 
     /** Saves the changes and removes the user, in one command. Returns false if the session has ended. */

@@ -124,9 +124,9 @@ final class Site
         return $exists && $session->isCurrent() && $session->user === $user ? $session : null;
     }
 
-    public function users(): Users
+    public function users(?string $namespace = null): Users
     {
-        return new Users($this->connection, $this->namespace);
+        return new Users($this->connection, $namespace ?? $this->namespace);
     }
 
     /**
@@ -285,7 +285,21 @@ final class Site
             [, $left] = $this->times($id);
         }
         if ($left < $seconds - 1) {
-            $this->logCut($seconds, $left);
+            $line = "Cloakroom: the preset of \"$this->namespace\" cuts sessions of $seconds s to $left s";
+            $this->logOnceADay('preset', $line);
+        }
+    }
+
+    /** A key on the server enforces this rate limit, because PHP keeps no state between requests. */
+    public function logOnceADay(string $topic, string $line): void
+    {
+        try {
+            $isFirst = $this->connection->call(['SET', "cloakroom:$topic:$this->namespace", 1, 'NX', 'EX', 86400]);
+        } catch (StoreException) {
+            $isFirst = true;
+        }
+        if ($isFirst) {
+            ($this->log)($line);
         }
     }
 
@@ -310,21 +324,5 @@ final class Site
     {
         $keys = preg_grep('/(^|\0)(id|uid|user_?id)$/iD', array_keys($row));
         return $row['id'] ?? ($keys ? $row[reset($keys)] : null);
-    }
-
-    /**
-     * Logs that a preset shortened the session lifetime, at most once a day. A key on the server enforces this rate
-     * limit, because PHP keeps no state between requests.
-     */
-    private function logCut(int $wanted, int $granted): void
-    {
-        try {
-            $first = $this->connection->call(['SET', "cloakroom:preset:$this->namespace", 1, 'NX', 'EX', 86400]);
-        } catch (StoreException) {
-            $first = true;
-        }
-        if ($first) {
-            ($this->log)("Cloakroom: the preset of \"$this->namespace\" cuts sessions of $wanted s to $granted s");
-        }
     }
 }

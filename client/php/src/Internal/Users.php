@@ -43,18 +43,19 @@ final class Users
     /** @return list<Device> */
     public function devices(string $user, ?string $currentId = null): array
     {
-        $current = $currentId === null ? [] : ['CURRENT', $currentId];
         $devices = [];
-        $cursor = '0';
-        do {
-            [$cursor, $page] = $this->call('LIST', $user, ['CURSOR', $cursor, 'COUNT', self::PAGE, ...$current])
-                ?? ['0', []];
-            foreach (array_map(Connection::map(...), $page) as $row) {
-                $rest = [$row['created'], $row['seen'], $row['deadline'], ...self::deviceOf($row)];
-                $devices[] = new Device($row['handle'], (bool) $row['current'], ...$rest);
-            }
-        } while ($cursor !== '0');
+        foreach ($this->rows($user, $currentId) as $row) {
+            $rest = [$row['created'], $row['seen'], $row['deadline'], ...self::deviceOf($row)];
+            $devices[] = new Device($row['handle'], (bool) $row['current'], ...$rest);
+        }
         return $devices;
+    }
+
+    /** Returns when a device's secret ends, in Unix seconds, or null if it has none. */
+    public function rememberedUntil(string $user, string $handle): ?int
+    {
+        $untilMs = array_column($this->rows($user, currentId: null), 'remembered', 'handle')[$handle] ?? 0;
+        return $untilMs > 0 ? intdiv($untilMs, 1000) : null;
     }
 
     /** @return array<array<string>> the fields of each session, by handle */
@@ -138,6 +139,20 @@ final class Users
         $pairs = array_chunk($row['addresses'] ?? [], 2);
         $addresses = array_map(static fn (array $pair) => new RecentAddress(...$pair), $pairs);
         return [Connection::map($row['meta']), (bool) ($row['bound'] ?? false), $addresses];
+    }
+
+    /** @return list<array<mixed>> all rows of SESSION.LIST */
+    private function rows(string $user, #[\SensitiveParameter] ?string $currentId): array
+    {
+        $current = $currentId === null ? [] : ['CURRENT', $currentId];
+        $rows = [];
+        $cursor = '0';
+        do {
+            [$cursor, $page] = $this->call('LIST', $user, ['CURSOR', $cursor, 'COUNT', self::PAGE, ...$current])
+                ?? ['0', []];
+            array_push($rows, ...array_map(Connection::map(...), $page));
+        } while ($cursor !== '0');
+        return $rows;
     }
 
     /** @param list<string|int> $args */

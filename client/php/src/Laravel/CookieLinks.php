@@ -4,10 +4,10 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
+use Cloakroom\Internal\CookieScope;
 use Cloakroom\Internal\Remembered;
 use Cloakroom\Internal\Session;
 use Cloakroom\StoreException;
-use Illuminate\Auth\SessionGuard;
 use Symfony\Component\HttpFoundation\Response;
 
 /**
@@ -18,21 +18,26 @@ use Symfony\Component\HttpFoundation\Response;
  *     an automatic login    beforeRecall(), takeRecaller(), logIn(), and cancelLogin() if the server refuses it
  *     any other login       beforeLogin(), afterLogin()
  *     a logout              afterLogout()
+ *     a device call         sendAgain(), endCopies()
  *     the save              linkCookies(), which acts on what the others have recorded
+ *     the response          afterResponse(), for cookies that a guard has rejected or the application has deleted
  */
 final class CookieLinks
 {
     private readonly Remembered $server;
+    private readonly CookieDevices $devices;
     /** @var array<string, Recaller> The cookies as they came with the request, by name. */
     private readonly array $received;
-    /** @var array<string, ?string> The user of each checked cookie's device, or null if it has no live secret. */
-    private array $owners = [];
+    /** @var array<string, true> The names of the cookies that beforeRecall() has checked, as keys. */
+    private array $checked = [];
     /** @var array<string, Recaller> The cookies with which a guard may be about to log in, by the guard's key. */
     private array $offered = [];
     /** The cookie of the latest automatic login. */
     private ?Recaller $used = null;
     /** Whether the user who owns the session has logged in since the last linkCookies(). */
     private bool $hasLoggedIn = false;
+    /** Whether the next linkCookies() must replace the device's secret, although nobody has logged in. */
+    private bool $endsCopies = false;
     /** @var list<string> The guards that have logged out since the last linkCookies(). */
     private array $loggedOut = [];
     /** @var array<string, string> The values of the cookies that linkCookies() has given a secret, by name. */
@@ -41,6 +46,7 @@ final class CookieLinks
     public function __construct(private readonly Session $session, private readonly RememberMe $rememberMe)
     {
         $this->server = new Remembered($session);
+        $this->devices = new CookieDevices($session, $this->server, $rememberMe);
         $this->received = Recaller::received();
     }
 
@@ -48,7 +54,7 @@ final class CookieLinks
     public function beforeRecall(string $name): void
     {
         $cookie = $this->received[$name] ?? null;
-        if ($cookie === null || array_key_exists($name, $this->owners)) {
+        if ($cookie === null || isset($this->checked[$name])) {
             return;
         }
         if ($this->session->leavesCookie()) {
@@ -56,17 +62,18 @@ final class CookieLinks
             request()->cookies->remove($name);
             return;
         }
-        $owner = $this->ownerOf($cookie);
+        $owner = $this->devices->ownerOf($cookie);
+        $this->checked[$name] = true;
         if ($owner !== null) {
             $this->offerLinked($cookie);
-            return;
-        }
-        $hasDeviceEnded = $cookie->secret !== null && !$this->server->isUnavailable;
-        if ($hasDeviceEnded) {
+        } elseif ($cookie->secret === null || $this->server->isUnavailable) {
+            $this->offered[$cookie->key()] = $cookie;
+        } elseif ($this->devices->scopeOf($cookie)->mayWorkElsewhere($cookie->origin)) {
+            request()->cookies->remove($name);
+        } else {
+            // The cookie's device has ended.
             Recaller::delete($name);
-            return;
         }
-        $this->offered[$cookie->key()] = $cookie;
     }
 
     /**
@@ -79,7 +86,7 @@ final class CookieLinks
     {
         $cookie = count($logins) === 1 ? $this->offered[key($logins)] ?? null : null;
         $this->offered = array_diff_key($this->offered, $logins);
-        $guard = $cookie ? self::guard($cookie->guard) : null;
+        $guard = $cookie ? Recaller::guardNamed($cookie->guard) : null;
         // In Laravel 13, viaRemember() stays true after the guard has rejected the cookie's password hash.
         $isUsed = $guard?->viaRemember() && $guard->hasUser() && self::isLoggedIn($cookie, $attributes);
         $this->used = $isUsed ? $cookie : null;
@@ -94,21 +101,25 @@ final class CookieLinks
      */
     public function logIn(Recaller $cookie, string $user, array $data): void
     {
-        assert(array_key_exists($cookie->name, $this->owners));
         $session = $this->session;
-        $owner = $this->owners[$cookie->name];
+        $owner = $this->devices->ownerOf($cookie);
+        $scope = $this->devices->scopeOf($cookie);
+        $isShared = $scope->isWider() || $this->devices->isForeign($cookie);
         if ($user === $session->user) {
             // The cookie's guard does not own the session, so its login only adds a privilege.
             $session->renewal()->grant($data, $session->makeId($user));
-        } elseif ($user === $owner) {
+        } elseif ($user === $owner && !$isShared) {
             $this->resumeDevice($cookie, $user, $data);
         } else {
-            $overrules = fn (): bool => $this->overrulesRevocation($owner);
-            $this->server->logInWithout($cookie->value, $user, $data, Remembered::EARLIEST, $overrules);
+            $browser = [$cookie->value, request()->header('Cookie'), request()->userAgent(), request()->ip()];
+            $overrules = fn (): bool => $this->overrulesRevocation($cookie);
+            $this->server->logInWithout($browser, $user, $data, Remembered::EARLIEST, $overrules);
         }
-        if ($session->user !== '' && $session->user !== $owner && !$this->server->isUnavailable) {
-            // The cookie is not linked to this session yet. Queue it, so that linkCookies() does that.
-            $cookie->queue(secret: null);
+        if ($isShared) {
+            $scope->warn();
+        } elseif ($session->user !== '' && $session->user !== $owner && !$this->server->isUnavailable) {
+            // The cookie is not linked to this session yet.
+            $this->sendAgain($cookie);
         }
     }
 
@@ -121,13 +132,20 @@ final class CookieLinks
     public function cancelLogin(array $logins, StoreException $error): bool
     {
         $cookie = $this->used;
-        if ($cookie === null || !isset($logins[$cookie->key()]) || !$error->is('BLOCKED', 'REVOKED')) {
+        $isRefused = $error->is('BLOCKED', 'REVOKED') || $error->isOverLimit();
+        if ($cookie === null || !isset($logins[$cookie->key()]) || !$isRefused) {
             return false;
         }
-        $guard = self::guard($cookie->guard);
-        if ($cookie->secret === null) {
-            // The server forgets a block or revocation sooner than the browser forgets the cookie.
-            (new RememberMe($cookie->guard))->forget($guard->getUser(), [], keepThisDevice: false);
+        $guard = Recaller::guardNamed($cookie->guard);
+        if ($error->isOverLimit()) {
+            // The cookie stays, and works once there is room.
+            $this->session->wasLoginOverLimit = true;
+        } else {
+            if ($cookie->secret === null) {
+                // The server forgets a block or revocation sooner than the browser forgets the cookie.
+                (new RememberMe($cookie->guard))->forget($guard->getUser(), [], kept: null);
+            }
+            $this->rememberMe->forgetThisDevice();
         }
         // Reset the guard directly: forgetUser() is missing in Laravel 8, and would leave viaRemember() true.
         $resetGuard = function (): void {
@@ -135,26 +153,29 @@ final class CookieLinks
             $this->viaRemember = false;
         };
         $resetGuard->call($guard);
-        $this->rememberMe->forgetThisDevice();
         return true;
     }
 
     /** Lets the login of the session's owner continue the browser's device. */
     public function beforeLogin(): void
     {
-        foreach ($this->received as $cookie) {
-            if ($cookie->guard !== $this->rememberMe->guard) {
-                $this->ownerOf($cookie);
+        $secrets = [];
+        foreach (array_intersect_key($this->received, $this->secrets()) as $cookie) {
+            // The login ends the secret, but the cookie may get a new one with the same end.
+            $this->devices->endOf($cookie);
+            $isForeign = $this->devices->isForeign($cookie);
+            if (!$isForeign) {
+                $secrets[] = $cookie->secret;
             }
         }
-        $this->session->login()->secrets = array_values(array_filter(array_column($this->received, 'secret')));
+        $this->session->login()->secrets = $secrets;
     }
 
     public function afterLogin(): void
     {
         $this->hasLoggedIn = true;
-        foreach ($this->received as $name => $cookie) {
-            if ($cookie->guard === $this->rememberMe->guard && $cookie->secret !== null) {
+        foreach (array_intersect_key($this->received, $this->secrets()) as $name => $cookie) {
+            if ($cookie->guard === $this->rememberMe->guard && !$this->outlastsLogin($cookie)) {
                 request()->cookies->remove($name);
             }
         }
@@ -163,6 +184,29 @@ final class CookieLinks
     public function afterLogout(string $guard): void
     {
         $this->loggedOut[] = $guard;
+        if ($this->session->user === '') {
+            // Only the cookie names the device. End that now, because the save may fail, as when memory is full.
+            $this->unlinkCookies([$guard]);
+            return;
+        }
+        foreach ($this->received as $cookie) {
+            if ($cookie->guard !== $guard) {
+                // The save may end the secret, but the cookie of this other guard keeps its end.
+                $this->devices->endOf($cookie);
+            }
+        }
+    }
+
+    /** Queues one of the browser's cookies with its old end. linkCookies() then gives it the session's secret. */
+    public function sendAgain(Recaller $cookie): void
+    {
+        $this->devices->withOldEnd($cookie, mayHaveDuplicate: true)?->queue(secret: null);
+    }
+
+    /** Has linkCookies() replace the device's secret, which locks out the copies of its cookies. */
+    public function endCopies(): void
+    {
+        $this->endsCopies = true;
     }
 
     /** Warns if a guard has remembered a login with a cookie in another format than Laravel's. */
@@ -183,36 +227,80 @@ final class CookieLinks
     {
         $session = $this->session;
         $hasLoggedIn = $this->hasLoggedIn;
+        $needsSecret = $issued || $hasLoggedIn || $this->endsCopies;
         // While the session has a user, the logout of another guard does not end the device.
         $loggedOut = $session->user === '' ? $this->loggedOut : [];
-        $this->hasLoggedIn = false;
-        $this->loggedOut = [];
-        if ($issued || $hasLoggedIn || ($loggedOut && $session->isCurrent())) {
-            try {
-                $this->queue($issued, $this->otherCookies($issued, $attributes, $hasLoggedIn), $hasLoggedIn);
-            } catch (StoreException $e) {
-                // Another request has renewed or ended the session, and only the current id gets a secret.
-                $e->throwUnless('NOSESSION');
-                if (!$hasLoggedIn) {
-                    $this->queueWithOldSecrets($issued);
-                }
-                return;
+        try {
+            if ($needsSecret || ($loggedOut && $session->isCurrent())) {
+                $this->queue($issued, $this->otherCookies($issued, $attributes));
             }
+        } catch (StoreException $e) {
+            $this->keepOldSecrets($issued, $e);
+            return;
+        } finally {
+            $this->hasLoggedIn = false;
+            $this->endsCopies = false;
+            $this->loggedOut = [];
         }
         $this->unlinkCookies($hasLoggedIn ? array_column($this->received, 'guard') : $loggedOut);
     }
 
-    /** Warns if a cookie leaves unencrypted, so that a thief could remove its secret. */
-    public function checkEncrypted(Response $response): void
+    /**
+     * Ends the secret of cookies that can log in no more, so that a device that cannot come back goes. Also warns if a
+     * cookie leaves unencrypted, so that a thief could remove its secret.
+     */
+    public function afterResponse(Response $response): void
     {
-        if (!$this->linked) {
-            return;
-        }
+        $gone = array_column(array_filter($this->offered, $this->wasRejected(...)), null, 'name');
         foreach ($response->headers->getCookies() as $cookie) {
-            if ($cookie->getValue() === ($this->linked[$cookie->getName()] ?? false)) {
+            $name = $cookie->getName();
+            if ($cookie->isCleared() && isset($this->received[$name])) {
+                $gone[$name] = $this->received[$name];
+            } elseif ($cookie->getValue() === ($this->linked[$name] ?? false)) {
                 $this->warn('EncryptCookies does not encrypt it');
             }
         }
+        if ($this->linked) {
+            // The secrets of the browser's cookies have just been extended or replaced.
+            return;
+        }
+        $neededByOtherGuards = array_diff_key($this->secrets(), $gone);
+        foreach ($gone as $cookie) {
+            if (!in_array($cookie->secret, $neededByOtherGuards, true)) {
+                $this->devices->release($cookie);
+            }
+        }
+    }
+
+    /** Whether a guard has not logged in with a linked cookie because it is invalid. No event tells that. */
+    private function wasRejected(Recaller $cookie): bool
+    {
+        $guard = Recaller::guardNamed($cookie->guard);
+        if ($cookie->secret === null || $guard === null || $guard->hasUser()) {
+            return false;
+        }
+        if ($guard->viaRemember()) {
+            // Laravel 13 has found the token, but rejected the password hash.
+            return true;
+        }
+        try {
+            $cookie = (new RememberMe($cookie->guard))->updated($cookie) ?? $cookie;
+            return $guard->getProvider()->retrieveByToken($cookie->user, $cookie->token) === null;
+        } catch (\Exception) {
+            // A failure of the database is no rejection.
+            return false;
+        }
+    }
+
+    /** Laravel leaves the cookie at a login without "remember me". The same user then stays remembered. */
+    private function outlastsLogin(Recaller $cookie): bool
+    {
+        $owner = $this->devices->ownerOf($cookie);
+        if ($owner === null) {
+            // The duplicate of this login may have replaced the secret.
+            return $cookie->secret !== null && $this->session->login()->hasJoined;
+        }
+        return $owner === $this->session->user;
     }
 
     /** Lets the guard accept a cookie whose device is still there. */
@@ -220,11 +308,11 @@ final class CookieLinks
     {
         // The end of another device may have changed the user's remember token, which the guard compares.
         $cookie = (new RememberMe($cookie->guard))->updated($cookie) ?? $cookie;
-        request()->cookies->set($cookie->name, $cookie->text($cookie->secret));
+        request()->cookies->set($cookie->name, $cookie->text($cookie->secret, $cookie->origin));
         $this->offered[$cookie->key()] = $cookie;
         if ($cookie->guard !== $this->rememberMe->guard && $this->session->user === '') {
             // Let the owner's guard resume the device first, so that this login becomes part of it.
-            self::guard($this->rememberMe->guard)?->user();
+            Recaller::guardNamed($this->rememberMe->guard)?->user();
         }
     }
 
@@ -241,9 +329,13 @@ final class CookieLinks
      * Whether a cookie may log in although its user has had a revocation. It may if its device has survived that. It
      * also may as long as no cookie can get a secret, or each would be refused after the user's first revocation.
      */
-    private function overrulesRevocation(?string $owner): bool
+    private function overrulesRevocation(Recaller $cookie): bool
     {
-        if ($owner !== null || $this->server->isUnavailable) {
+        $site = $this->session->site;
+        if ($this->devices->ownerOf($cookie) !== null) {
+            return CookieScope::namespaceOf($cookie->origin, $site) === $site->namespace;
+        }
+        if ($this->server->isUnavailable || $this->devices->scopeOf($cookie)->isWider()) {
             return true;
         }
         return !$this->server->canIssue();
@@ -253,25 +345,40 @@ final class CookieLinks
      * @param array<string, Recaller> $issued
      * @param array<string, Recaller> $others the cookies that are only sent again if their secret changes
      */
-    private function queue(array $issued, array $others, bool $hasLoggedIn): void
+    private function queue(array $issued, array $others): void
     {
         $cookies = $issued + $others;
-        $secret = $this->secretFor($cookies, $issued, $hasLoggedIn);
+        $linkable = array_filter($cookies, fn (Recaller $each): bool => !$this->devices->scopeOf($each)->isWider());
+        $sessionSecret = $this->secretFor($linkable, $issued);
         foreach ($cookies as $name => $cookie) {
+            $secret = isset($linkable[$name]) ? $sessionSecret : null;
             if (isset($issued[$name]) || $cookie->secret !== $secret) {
-                $cookie->queue($secret);
-            }
-            if ($secret !== null) {
-                $this->linked[$name] = $cookie->text($secret);
+                $this->linkCookie($cookie, $secret);
             }
         }
         if (!$issued) {
             return;
         }
-        if ($this->session->user === '') {
+        if (array_diff_key($issued, $linkable)) {
+            $this->devices->scopeOf(reset($issued))->warn();
+        } elseif ($this->session->user === '') {
             $this->warn("no user of the guard \"{$this->rememberMe->guard}\" owns its session");
         } elseif ($this->server->isUnavailable) {
             $this->warn('it needs version 0.6.0 on all nodes, and an account with +session.remember +session.resume');
+        }
+    }
+
+    /** Queues a cookie with its secret, if it has one. If it was another host's, the secret that it had there ends. */
+    private function linkCookie(Recaller $cookie, #[\SensitiveParameter] ?string $secret): void
+    {
+        $origin = $this->devices->scopeOf($cookie)->origin();
+        $cookie->queue($secret, $origin);
+        if ($secret !== null) {
+            $this->linked[$cookie->name] = $cookie->text($secret, $origin);
+        }
+        $old = $this->received[$cookie->name] ?? null;
+        if ($old !== null && $old->secret !== $secret && $this->devices->isForeign($old)) {
+            $this->devices->release($old);
         }
     }
 
@@ -282,11 +389,11 @@ final class CookieLinks
      * @param array<string, Recaller> $cookies
      * @param array<string, Recaller> $issued those of them that are new
      */
-    private function secretFor(array $cookies, array $issued, bool $hasLoggedIn): ?string
+    private function secretFor(array $cookies, array $issued): ?string
     {
         $session = $this->session;
         $seconds = $this->secondsFor($cookies);
-        if (!$session->isCurrent() && ($session->isStored() || $hasLoggedIn)) {
+        if (!$session->isCurrent() && ($session->isStored() || $this->hasLoggedIn)) {
             throw Session::ended();
         }
         $isNewDevice = $session->user !== $session->userRead && $session->resumedId === null;
@@ -294,7 +401,7 @@ final class CookieLinks
             // There is no secret to end.
             return null;
         }
-        if ($hasLoggedIn || $this->outdates($issued)) {
+        if ($this->hasLoggedIn || $this->endsCopies || $this->outdates($issued)) {
             return $this->server->replace($seconds, $this->secrets());
         }
         $kept = array_values(array_intersect_key($this->secrets(), $cookies));
@@ -317,15 +424,23 @@ final class CookieLinks
     }
 
     /**
-     * Queues the cookies that came with a secret, with that secret. The others are not sent.
+     * Handles an error while the cookies get their secret, and throws unless the browser can keep the secrets it has.
+     * The cookies that came with one are then queued with it, and the others are not sent.
      *
      * @param array<string, Recaller> $issued
      */
-    private function queueWithOldSecrets(array $issued): void
+    private function keepOldSecrets(array $issued, StoreException $error): void
     {
-        $secrets = $this->secrets();
-        foreach (array_intersect_key($issued, $secrets) as $name => $cookie) {
-            $cookie->queue($secrets[$name]);
+        $isAutomatic = $this->used !== null && !$this->hasLoggedIn && !$this->endsCopies;
+        if (!$isAutomatic || !$error->isOverLimit()) {
+            // Another request has renewed or ended the session, and only the current id gets a secret.
+            $error->throwUnless('NOSESSION');
+        }
+        if ($this->hasLoggedIn) {
+            return;
+        }
+        foreach (array_intersect_key($issued, $this->secrets()) as $name => $cookie) {
+            $cookie->queue($this->received[$name]->secret, $this->received[$name]->origin);
         }
     }
 
@@ -336,9 +451,9 @@ final class CookieLinks
      */
     private function unlinkCookies(array $guards): void
     {
-        foreach (array_intersect_key($this->received, $this->secrets()) as $cookie) {
+        foreach ($this->received as $cookie) {
             if (in_array($cookie->guard, $guards, true)) {
-                $this->server->forget($cookie->secret);
+                $this->devices->unlinkCookie($cookie);
             }
         }
     }
@@ -367,35 +482,37 @@ final class CookieLinks
      * @param array<mixed> $attributes
      * @return array<string, Recaller>
      */
-    private function otherCookies(array $issued, array $attributes, bool $hasLoggedIn): array
+    private function otherCookies(array $issued, array $attributes): array
     {
-        $staysValid = function (Recaller $cookie) use ($attributes, $hasLoggedIn): bool {
-            if (!$hasLoggedIn) {
-                return self::isLoggedIn($cookie, $attributes);
+        $mayHaveDuplicate = !$this->hasLoggedIn || $this->session->login()->hasJoined;
+        $cookies = [];
+        foreach (array_diff_key($this->received, $issued, Recaller::queued()) as $name => $cookie) {
+            $staysValid = $this->staysValid($cookie, $attributes);
+            if ($staysValid) {
+                $cookies[$name] = $this->devices->withOldEnd($cookie, $mayHaveDuplicate);
             }
-            // The owner's login ends her earlier cookie. Those of other guards move to the new secret.
-            if ($cookie->guard === $this->rememberMe->guard) {
-                return false;
-            }
-            return self::isLoggedIn($cookie, $attributes) || isset($this->owners[$cookie->name]);
-        };
-        return array_filter(array_diff_key($this->received, $issued, Recaller::queued()), $staysValid);
+        }
+        return array_filter($cookies);
+    }
+
+    /** @param array<mixed> $attributes */
+    private function staysValid(Recaller $cookie, array $attributes): bool
+    {
+        $isLoggedIn = self::isLoggedIn($cookie, $attributes);
+        if (!$this->hasLoggedIn) {
+            return $isLoggedIn;
+        }
+        if ($cookie->guard === $this->rememberMe->guard) {
+            return $isLoggedIn && $this->outlastsLogin($cookie);
+        }
+        // The cookies of other guards move to the new secret.
+        return $isLoggedIn || $this->devices->ownerOf($cookie) !== null;
     }
 
     /** @return array<string, string> the secrets that came with the request, by cookie name */
     private function secrets(): array
     {
         return array_filter(array_column($this->received, 'secret', 'name'));
-    }
-
-    /** Asks the server once whose device a cookie belongs to. */
-    private function ownerOf(Recaller $cookie): ?string
-    {
-        if (!array_key_exists($cookie->name, $this->owners)) {
-            $device = $cookie->secret === null ? null : $this->server->find($cookie->secret);
-            $this->owners[$cookie->name] = $device['user'] ?? null;
-        }
-        return $this->owners[$cookie->name];
     }
 
     private function warn(string $reason): void
@@ -407,11 +524,5 @@ final class CookieLinks
     private static function isLoggedIn(Recaller $cookie, array $attributes): bool
     {
         return (string) ($attributes[$cookie->key()] ?? '') === $cookie->user;
-    }
-
-    private static function guard(string $name): ?SessionGuard
-    {
-        $guard = config("auth.guards.$name") ? auth()->guard($name) : null;
-        return $guard instanceof SessionGuard ? $guard : null;
     }
 }

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\Laravel;
 
 use Illuminate\Auth\Recaller as GuardRecaller;
+use Illuminate\Auth\SessionGuard;
 use Symfony\Component\HttpFoundation\Cookie;
 
 /**
@@ -16,11 +17,15 @@ use Symfony\Component\HttpFoundation\Cookie;
  *
  * The last form is for Laravel 8, whose guard accepts only three segments. It unserializes the value if it can, and
  * ignores what follows. AuthenticateSession does not, and finds the password hash after the second `|`.
+ *
+ * A linked cookie with a domain has `|origin:<origin>` before `|cloakroom:`, which version 0.6.0 takes for a part of
+ * the password hash, or drops. See CookieScope.
  */
 final class Recaller
 {
     private const NAME = '/^remember_(.+)_[0-9a-f]{40}$/D';
     private const SECRET = '|cloakroom:';
+    private const ORIGIN = '|origin:';
 
     public readonly string $guard;
     public readonly string $user;
@@ -35,6 +40,7 @@ final class Recaller
         public readonly string $name,
         #[\SensitiveParameter] public readonly string $value,
         #[\SensitiveParameter] public readonly ?string $secret,
+        public readonly string $origin,
         private readonly ?Cookie $queued,
     ) {
         $this->guard = preg_replace(self::NAME, '$1', $name);
@@ -79,7 +85,30 @@ final class Recaller
 
     public function withToken(#[\SensitiveParameter] string $token): self
     {
-        return new self($this->name, "$this->user|$token|$this->hash", $this->secret, $this->queued);
+        return new self($this->name, "$this->user|$token|$this->hash", $this->secret, $this->origin, $this->queued);
+    }
+
+    /** Whether the cookie's end is known. A browser does not tell it, so a received one has the guard's duration. */
+    public function hasEnd(): bool
+    {
+        return $this->queued !== null;
+    }
+
+    /** @param int $end in Unix seconds */
+    public function withEnd(int $end): self
+    {
+        return new self($this->name, $this->value, $this->secret, $this->origin, $this->cookie()->withExpires($end));
+    }
+
+    public function domain(): ?string
+    {
+        return ($this->queued ?? cookie($this->name, ''))->getDomain();
+    }
+
+    public static function guardNamed(string $name): ?SessionGuard
+    {
+        $guard = config("auth.guards.$name") ? auth()->guard($name) : null;
+        return $guard instanceof SessionGuard ? $guard : null;
     }
 
     /** Returns for how many seconds the browser will keep the cookie, or 0 if it does so until it is closed. */
@@ -88,28 +117,37 @@ final class Recaller
         return $this->cookie()->getMaxAge();
     }
 
-    public function queue(#[\SensitiveParameter] ?string $secret): void
+    public function queue(#[\SensitiveParameter] ?string $secret, string $origin = ''): void
     {
-        cookie()->queue($this->cookie()->withValue($this->text($secret)));
+        cookie()->queue($this->cookie()->withValue($this->text($secret, $origin)));
     }
 
     /** Returns the cookie's value with this secret. */
-    public function text(#[\SensitiveParameter] ?string $secret): string
+    public function text(#[\SensitiveParameter] ?string $secret, string $origin): string
     {
         if ($secret === null) {
             return $this->value;
         }
+        $link = ($origin === '' ? '' : self::ORIGIN . $origin) . self::SECRET . $secret;
         if ((new GuardRecaller('user|token|hash|secret'))->valid()) {
-            return $this->value . self::SECRET . $secret;
+            return $this->value . $link;
         }
         $escaped = strtr(rawurlencode($this->value), '%', '\\');
-        return 'S:' . strlen($this->value) . ":\"$escaped\";||$this->hash" . self::SECRET . $secret;
+        return 'S:' . strlen($this->value) . ":\"$escaped\";||$this->hash$link";
     }
 
     private function cookie(): Cookie
     {
-        $minutes = config("auth.guards.$this->guard.remember");
-        return $this->queued ?? ($minutes ? cookie($this->name, '', $minutes) : cookie()->forever($this->name, ''));
+        if ($this->queued !== null) {
+            return $this->queued;
+        }
+        // Only the guard knows a duration from setRememberDuration(), and its getter is protected.
+        $guard = self::guardNamed($this->guard);
+        $hasDuration = $guard !== null && method_exists($guard, 'getRememberDuration');
+        if (!$hasDuration) {
+            return cookie()->forever($this->name, '');
+        }
+        return cookie($this->name, '', (fn (): mixed => $this->getRememberDuration())->call($guard));
     }
 
     private static function parse(string $name, #[\SensitiveParameter] mixed $text, ?Cookie $queued): ?self
@@ -118,9 +156,10 @@ final class Recaller
             return null;
         }
         [$value, $secret] = explode(self::SECRET, $text, 2) + [1 => null];
+        [$value, $origin] = explode(self::ORIGIN, $value, 2) + [1 => ''];
         if (preg_match('/^S:\d+:"([^"]*)";/', $value, $escaped)) {
             $value = rawurldecode(strtr($escaped[1], '\\', '%'));
         }
-        return substr_count($value, '|') >= 2 ? new self($name, $value, $secret, $queued) : null;
+        return substr_count($value, '|') >= 2 ? new self($name, $value, $secret, $origin, $queued) : null;
     }
 }

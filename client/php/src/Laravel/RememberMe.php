@@ -73,10 +73,11 @@ final class RememberMe
      * Replaces the remember tokens of the user, and of other guards' users on the given devices.
      *
      * @param array<Device> $devices
+     * @param CookieLinks|null $kept the request's own cookies, if they must stay valid
      */
-    public function forget(?Authenticatable $user, array $devices, bool $keepThisDevice): void
+    public function forget(?Authenticatable $user, array $devices, ?CookieLinks $kept): void
     {
-        $this->forgetOtherGuards($user, $devices, $keepThisDevice);
+        $this->forgetOtherGuards($user, $devices, $kept);
         $old = $user?->getRememberToken();
         if (!$old) {
             return;
@@ -84,12 +85,12 @@ final class RememberMe
         $token = substr(substr($old, 0, self::KEPT_CHARS) . Str::random(self::TOKEN_CHARS), 0, self::TOKEN_CHARS);
         $user->setRememberToken($token);
         $this->users()->updateRememberToken($user, $token);
-        if (!$keepThisDevice) {
+        if ($kept === null) {
             return;
         }
         foreach (Recaller::queued() + Recaller::received() as $cookie) {
             if ($cookie?->user === "{$user->getAuthIdentifier()}" && self::descends($token, $cookie->token)) {
-                $cookie->withToken($token)->queue(secret: null);
+                $kept->sendAgain($cookie->withToken($token));
             }
         }
     }
@@ -128,7 +129,7 @@ final class RememberMe
     }
 
     /** @param array<Device> $devices */
-    private function forgetOtherGuards(?Authenticatable $user, array $devices, bool $keepThisDevice): void
+    private function forgetOtherGuards(?Authenticatable $user, array $devices, ?CookieLinks $kept): void
     {
         foreach (array_unique(array_column(array_column($devices, 'meta'), 'guards')) as $guards) {
             foreach ((array) json_decode($guards, true) as $guard => $id) {
@@ -136,7 +137,7 @@ final class RememberMe
                 // The same user under a guard with the same provider has the same remember token.
                 $sharesToken = $other->provider() === $this->provider() && "$id" === "{$user?->getAuthIdentifier()}";
                 if (!$sharesToken) {
-                    $other->forget($other->find("$id"), [], $keepThisDevice);
+                    $other->forget($other->find("$id"), [], $kept);
                 }
             }
         }

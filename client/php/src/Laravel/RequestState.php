@@ -8,6 +8,7 @@ use Cloakroom\Device;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\State;
 use Illuminate\Contracts\Auth\Authenticatable;
+use Symfony\Component\HttpFoundation\Cookie;
 use Symfony\Component\HttpFoundation\Response;
 
 /** @internal The store's per-request state, apart from the session attributes. */
@@ -38,6 +39,9 @@ final class RequestState
 
     /** @var array<string, Device> the user's other devices before the login, by handle */
     private array $otherDevices = [];
+    /** The user of a remembered browser, and the password hash with which the guard has loaded her. */
+    private ?Authenticatable $watchedUser = null;
+    private mixed $watchedHash = null;
     private int $cookieSent = 0;
     /** Whether the response must send the cookie although its id is unchanged. */
     private bool $cookieDue = false;
@@ -157,7 +161,6 @@ final class RequestState
     /** Corrects the session's cookies in a response that has passed all middleware. */
     public function afterResponse(Response $response, string $cookieName): void
     {
-        $this->links?->checkEncrypted($response);
         $headers = $response->headers;
         foreach ($headers->getCookies() as $cookie) {
             $name = $cookie->getName();
@@ -170,6 +173,33 @@ final class RequestState
                 $headers->setCookie($seconds ? $cookie->withExpires(time() + $seconds) : $cookie);
                 StartSession::keepFromSharedCaches($response);
             }
+        }
+        // The application may have deleted a remember cookie, without a logout.
+        $names = array_map(static fn (Cookie $cookie): string => $cookie->getName(), $headers->getCookies());
+        if ($this->links !== null || preg_grep('/^remember_/', $names)) {
+            $this->links()->afterResponse($response);
+        }
+    }
+
+    /** Notes the password of the session's user, if the browser has a remember cookie. Laravel reports no change. */
+    public function watchPassword(Authenticatable $user): void
+    {
+        $prefix = "remember_{$this->rememberMe->guard}_";
+        foreach (request()->cookies->keys() as $name) {
+            if (str_starts_with("$name", $prefix) && $user !== $this->watchedUser) {
+                $this->watchedUser = $user;
+                $this->watchedHash = $user->getAuthPassword();
+            }
+        }
+    }
+
+    /** Locks out the copies of the browser's remember cookie, if the request has changed its user's password. */
+    public function endCopiesAfterPasswordChange(): void
+    {
+        $hash = $this->watchedUser?->getAuthPassword();
+        if ($hash !== $this->watchedHash && !$this->answered) {
+            $this->watchedHash = $hash;
+            $this->links()->endCopies();
         }
     }
 
@@ -219,7 +249,7 @@ final class RequestState
         $notEvicted = [...array_column($now, 'handle'), ...$session->login()->forgotten];
         $evicted = array_diff_key($before, array_flip($notEvicted));
         if ($evicted) {
-            $this->rememberMe->forget($user, $evicted, keepThisDevice: true);
+            $this->rememberMe->forget($user, $evicted, kept: $this->links());
         }
     }
 

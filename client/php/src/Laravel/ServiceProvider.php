@@ -6,6 +6,7 @@ namespace Cloakroom\Laravel;
 
 use Cloakroom\Internal\RequestStart;
 use Illuminate\Auth\Events\Attempting;
+use Illuminate\Auth\Events\Authenticated;
 use Illuminate\Auth\Events\CurrentDeviceLogout;
 use Illuminate\Auth\Events\Login;
 use Illuminate\Auth\Events\Logout;
@@ -55,6 +56,14 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
                 }
                 $store()?->afterLogin($event, isOwner: $event->guard === $guard);
                 return null;
+            },
+        );
+        $events->listen(
+            Authenticated::class,
+            static function (Authenticated $event) use ($store, $guard): void {
+                if ($event->guard === $guard) {
+                    $store()?->requestState()?->watchPassword($event->user);
+                }
             },
         );
         $events->listen(

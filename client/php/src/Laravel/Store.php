@@ -144,6 +144,8 @@ final class Store extends \Illuminate\Session\Store
         }
         if ($isOwner) {
             $state->forgetEvicted($event->user);
+            // A login by the remember cookie fires no Authenticated event.
+            $state->watchPassword($event->user);
         }
         if ($event->remember) {
             $state->links()->expectCookie($event->guard);
@@ -264,6 +266,7 @@ final class Store extends \Illuminate\Session\Store
             $session->admitLatePage();
             $this->unanswered()->commit($this->attributes);
         }
+        $state->endCopiesAfterPasswordChange();
         if ($recallers || $state->links) {
             $state->links()->linkCookies($recallers, $this->attributes);
         }
@@ -491,7 +494,15 @@ final class Store extends \Illuminate\Session\Store
             $devices = $this->devices($user);
         }
         $rememberedUser = $this->rememberMe->find($user);
-        $this->rememberMe->forget($rememberedUser, $devices, keepThisDevice: $this->state?->session->user === $user);
+        $kept = $this->state?->session->user === $user ? $this->state->links() : null;
+        $this->rememberMe->forget($rememberedUser, $devices, $kept);
+    }
+
+    private function endCookieCopies(): void
+    {
+        if ($this->state !== null && !$this->state->answered) {
+            $this->state->links()->endCopies();
+        }
     }
 
     private function sessionKeys(): SessionKeys

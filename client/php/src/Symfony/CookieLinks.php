@@ -4,10 +4,13 @@ declare(strict_types=1);
 
 namespace Cloakroom\Symfony;
 
+use Cloakroom\Internal\CookieScope;
 use Cloakroom\Internal\Remembered;
 use Cloakroom\Internal\Session;
 use Cloakroom\SessionHandler;
+use Psr\Container\ContainerInterface;
 use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\Security\Http\RememberMe\ResponseListener;
 
 /**
  * @internal Links a request's `remember_me` cookies to its session, and unlinks them. RememberMe decides when.
@@ -19,11 +22,46 @@ final class CookieLinks
 {
     /** @var array<string, RememberCookie> The linked cookies that the browser has and keeps, by name. */
     public array $received = [];
+    /** @var list<string> The names of all linked cookies in the request, also of those that have ended since. */
+    public array $decrypted = [];
     /** The cookie that the response sets, with its link. If this is null, the cookie must not be sent. */
     public ?RememberCookie $sent = null;
+    /** @var array<string, RememberCookie> The cookies that the response must set although Symfony does not. */
+    public array $relinked = [];
 
-    public function __construct(private readonly SessionHandler $store, private readonly Request $request)
+    private ?CookieSettings $settings = null;
+    /** @var array<string, bool> The results of isForeign(), by mark. */
+    private array $isForeign = [];
+
+    public function __construct(
+        private readonly SessionHandler $store,
+        private readonly Request $request,
+        private readonly ?ContainerInterface $services,
+    ) {
+    }
+
+    public function settings(): CookieSettings
     {
+        return $this->settings ??= new CookieSettings($this->services);
+    }
+
+    public function scopeOf(RememberCookie $cookie): CookieScope
+    {
+        $set = $this->request->attributes->get(ResponseListener::COOKIE_ATTR_NAME);
+        $name = $cookie->cookieName;
+        $domain = $set?->getName() === $name ? $set->getDomain() : $this->settings()->domain($name);
+        return new CookieScope($this->store->site, $domain, ini_get('session.cookie_domain'), session_name());
+    }
+
+    /** Whether the cookie is linked, and its device may be another host's. */
+    public function isForeign(RememberCookie $cookie): bool
+    {
+        if (!$cookie->isLinked()) {
+            return false;
+        }
+        $handles = fn (): array => $cookie->handles($this->store->site);
+        return $this->isForeign[$cookie->mark]
+            ??= $this->scopeOf($cookie)->isForeign($cookie->origin, $this->request->cookies->all(), $handles);
     }
 
     /**
@@ -34,8 +72,52 @@ final class CookieLinks
      */
     public function linkNewCookie(RememberCookie $cookie, array $replaced): void
     {
+        $scope = $this->scopeOf($cookie);
+        if ($scope->isWider()) {
+            $scope->warn();
+            $this->sent = $cookie;
+            return;
+        }
         $oldMark = $replaced[$cookie->cookieName]->mark ?? '';
-        $this->linkCookie($cookie, $oldMark, $this->sharedSecret(), $replaced);
+        $this->sent = $this->linkCookie($cookie, $oldMark, $this->sharedSecret(), $replaced);
+    }
+
+    /**
+     * Gives cookies that Symfony leaves as they are a new secret and new marks, so that their copies end. Each keeps
+     * its value, and so its end. Without cookies, this only ends the session's secret.
+     *
+     * @param array<string, RememberCookie> $cookies by name, each one of CookieSettings::names()
+     */
+    public function relinkCookies(array $cookies): void
+    {
+        $old = [...array_values($this->received), ...array_values($cookies)];
+        $this->received = $cookies;
+        if (!$cookies) {
+            (new Remembered($this->session()))->issue(0);
+        }
+        $secret = null;
+        foreach ($cookies as $name => $cookie) {
+            $linked = $this->linkCookie(new RememberCookie("$name", $cookie->value), $cookie->mark, $secret, $old);
+            $secret = $linked->secret;
+            $this->relinked[$name] = $linked;
+            $this->received[$name] = $linked;
+        }
+    }
+
+    /**
+     * Ends the secret of a cookie that Symfony deletes without a login or logout, as after a mistyped password. A
+     * running session stays.
+     */
+    public function releaseCookie(RememberCookie $cookie): void
+    {
+        if ($cookie->secret === '' || in_array($cookie->secret, array_column($this->received, 'secret'), true)) {
+            return;
+        }
+        // A cookie whose mark has ended may be an old copy. Its secret may still serve the owner's other firewalls.
+        $handles = $cookie->handles($this->store->site);
+        if ($handles) {
+            (new Remembered($this->session()))->release($cookie->secret, $cookie->origin);
+        }
     }
 
     /**
@@ -50,6 +132,12 @@ final class CookieLinks
         bool $isResumed,
     ): void {
         $session = $this->session();
+        $scope = $this->scopeOf($old);
+        if ($scope->isWider() || $this->isForeign($old)) {
+            $scope->warn();
+            $this->sent = $old;
+            return;
+        }
         // A token provider renews a cookie at most once a minute.
         if (!$renewed && ($isResumed || !$old->isLinked())) {
             return;
@@ -59,7 +147,7 @@ final class CookieLinks
             return;
         }
         $cookie = new RememberCookie($old->cookieName, $renewed ?: $old->value, mark: $old->mark);
-        $this->linkCookie($cookie, $old->mark, $this->secretToKeep($old, $isResumed));
+        $this->sent = $this->linkCookie($cookie, $old->mark, $this->secretToKeep($old, $isResumed));
         if ($session->user === '') {
             return;
         }
@@ -103,11 +191,28 @@ final class CookieLinks
     {
         $session = $this->session();
         foreach ($replaced as $cookie) {
+            if ($this->isForeign($cookie)) {
+                $this->releaseCookie($cookie);
+                continue;
+            }
             if ($cookie->secret !== '' && $session->user === '') {
                 (new Remembered($session))->forget($cookie->secret);
             }
             $cookie->endOthers($session);
         }
+    }
+
+    /**
+     * @param array<RememberCookie> $cookies
+     * @return array<string, RememberCookie> the cookies of other firewalls that have the same secret, and a live mark
+     */
+    public function sharingSecretWith(array $cookies): array
+    {
+        $known = array_intersect_key($this->received, array_flip($this->settings()->names()));
+        $secrets = array_column($cookies, 'secret');
+        $shares = fn (RememberCookie $each): bool => in_array($each->secret, $secrets, true)
+            && $each->handles($this->store->site);
+        return array_filter($known, $shares);
     }
 
     /** Returns the request's session, or an empty one if it has started none. */
@@ -117,7 +222,7 @@ final class CookieLinks
     }
 
     /**
-     * Gives a cookie the session's secret, and a mark unless it has one. The result is `$sent`.
+     * Gives a cookie the session's secret, and a mark unless it has one. Returns null if it must not be sent.
      *
      * @param string $oldMark the mark of the cookie that it replaces
      * @param string|null $kept the secret to extend, or null for a new one
@@ -128,11 +233,10 @@ final class CookieLinks
         string $oldMark,
         #[\SensitiveParameter] ?string $kept,
         array $replaced = [],
-    ): void {
+    ): ?RememberCookie {
         $session = $this->session();
         if ($session->user === '') {
-            $this->sendUnlinked($cookie);
-            return;
+            return $this->withoutLink($cookie);
         }
         $server = new Remembered($session);
         // The cookies of other firewalls must not outlast the session either.
@@ -145,23 +249,25 @@ final class CookieLinks
         }
         // The mark is not random, so that both requests of a duplicate login compute the same one.
         $mark = $cookie->mark ?: substr(hash('sha256', "$secret $session->id $oldMark"), 0, 32);
-        $linked = new RememberCookie($cookie->cookieName, $cookie->value, $session->user, $mark, $secret);
+        $origin = $this->scopeOf($cookie)->origin();
+        $linked = new RememberCookie($cookie->cookieName, $cookie->value, $session->user, $mark, $secret, $origin);
         $linked->markSession($session);
-        $this->sent = $linked;
+        return $linked;
     }
 
     /**
      * Handles a cookie whose session has no user. If its firewall is stateless or does not own the session, it is sent
      * without a link. If its login has already ended, or it has had a link before, it is not.
      */
-    private function sendUnlinked(RememberCookie $cookie): void
+    private function withoutLink(RememberCookie $cookie): ?RememberCookie
     {
         $isStateless = !$this->request->attributes->has(Tokens::KEY);
         $isLoggedIn = $isStateless || Tokens::logins($this->store->requestState()->stored ?? []);
-        if ($isLoggedIn && $cookie->mark === '') {
-            $this->sent = $cookie;
-            error_log(Remembered::UNLINKED_WARNING . ': its firewall is stateless, or does not own the session');
+        if (!$isLoggedIn || $cookie->mark !== '') {
+            return null;
         }
+        error_log(Remembered::UNLINKED_WARNING . ': its firewall is stateless, or does not own the session');
+        return $cookie;
     }
 
     /** Returns the secret that an automatic login extends, or null if it needs a new one. */

@@ -6,9 +6,11 @@ namespace Cloakroom\Symfony;
 
 use Cloakroom\Compat\OlderServer;
 use Cloakroom\Device;
+use Cloakroom\Internal\CookieScope;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
 use Cloakroom\StoreException;
+use Symfony\Component\Security\Core\Exception\AuthenticationException;
 use Symfony\Component\Security\Http\RememberMe\RememberMeDetails;
 
 /**
@@ -20,9 +22,12 @@ use Symfony\Component\Security\Http\RememberMe\RememberMeDetails;
  */
 final class RememberCookie
 {
+    private const META_PREFIX = 'remember:';
+
     /**
      * @param string $value the cookie's value as Symfony has made it
      * @param string $owner the session's user, or empty if the cookie is not linked
+     * @param string $origin see CookieScope
      */
     public function __construct(
         public readonly string $cookieName,
@@ -30,7 +35,13 @@ final class RememberCookie
         public readonly string $owner = '',
         public readonly string $mark = '',
         #[\SensitiveParameter] public readonly string $secret = '',
+        public readonly string $origin = '',
     ) {
+    }
+
+    public function withValue(#[\SensitiveParameter] string $value): self
+    {
+        return new self($this->cookieName, $value, $this->owner, $this->mark, $this->secret, $this->origin);
     }
 
     public function isLinked(): bool
@@ -44,6 +55,22 @@ final class RememberCookie
         return RememberMeDetails::fromRawCookie($this->value)->getExpires();
     }
 
+    /** Returns the user whom the cookie names, or null if it is malformed. That proves nothing. */
+    public function user(): ?string
+    {
+        try {
+            return RememberMeDetails::fromRawCookie($this->value)->getUserIdentifier();
+        } catch (AuthenticationException | \TypeError) {
+            return null;
+        }
+    }
+
+    /** @return list<string> the names of the cookies whose marks a device has */
+    public static function namesAt(Device $device): array
+    {
+        return array_values(preg_filter('/^' . self::META_PREFIX . '/', '', array_keys(array_filter($device->meta))));
+    }
+
     /**
      * Returns the handles of the sessions that have the mark. Concurrent logins without a secret can create several.
      *
@@ -52,7 +79,17 @@ final class RememberCookie
     public function handles(Site $site): array
     {
         $hasMark = fn (Device $each): bool => ($each->meta[$this->metaKey()] ?? '') === $this->digest($each->handle);
-        return array_column(array_filter($site->users()->devices($this->owner), $hasMark), 'handle');
+        $namespace = CookieScope::namespaceOf($this->origin, $site);
+        try {
+            $devices = $site->users($namespace)->devices($this->owner);
+        } catch (StoreException $e) {
+            // The account may have no rights in another host's namespace.
+            if ($namespace === $site->namespace || !$e->is('NOPERM')) {
+                throw $e;
+            }
+            return [];
+        }
+        return array_column(array_filter($devices, $hasMark), 'handle');
     }
 
     /** Gives the session this cookie's mark, in place of an earlier one. A cookie without a mark only removes that. */
@@ -94,7 +131,7 @@ final class RememberCookie
 
     private function metaKey(): string
     {
-        return "remember:$this->cookieName";
+        return self::META_PREFIX . $this->cookieName;
     }
 
     /**

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Symfony;
 
+use Cloakroom\Internal\CookieScope;
 use Cloakroom\Internal\Remembered;
 use Cloakroom\Internal\RequestStart;
 use Cloakroom\Native\RequestState;
@@ -13,7 +14,9 @@ use Symfony\Component\HttpFoundation\Cookie;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\Security\Core\Exception\AuthenticationException;
+use Symfony\Component\Security\Http\Authenticator\Passport\Credentials\PasswordCredentials;
 use Symfony\Component\Security\Http\Authenticator\RememberMeAuthenticator;
+use Symfony\Component\Security\Http\Event\LoginSuccessEvent;
 use Symfony\Component\Security\Http\RememberMe\AbstractRememberMeHandler;
 use Symfony\Component\Security\Http\RememberMe\ResponseListener;
 use Symfony\Component\Security\Http\RememberMe\SignatureRememberMeHandler;
@@ -24,7 +27,8 @@ use Symfony\Component\Security\Http\RememberMe\SignatureRememberMeHandler;
  *
  *     for an automatic login         check(), and logIn() once Symfony has accepted the cookie
  *     for another login, a logout    afterLogin() or afterLogout(), which only record it
- *     before the session is saved    storeLoginAndLinks(), which acts on that record
+ *     for endOtherDevices()          endCopies(), which likewise waits for the response
+ *     before the session is saved    storeLoginAndLinks(), which acts on that record, and finishCopies()
  *     after it is saved              withdrawOutdated()
  */
 final class RememberMe
@@ -33,12 +37,15 @@ final class RememberMe
     private ?RememberCookie $used = null;
     /** When Symfony issued that cookie, in Unix milliseconds. */
     private int $issued = Remembered::EARLIEST;
-    /** Whether the last check() has failed although its cookie may be valid. */
+    /** Whether the last automatic login has failed although its cookie may be valid. */
     private bool $isIgnored = false;
     /** The response's cookie for which CookieLinks::$sent is final. */
     private ?Cookie $settled = null;
     /** What the firewall has done since the last storeLoginAndLinks(). */
     private ?FirewallAction $action = null;
+    /** The last login that was not automatic. */
+    private ?LoginSuccessEvent $login = null;
+    private ?CookieCopies $copies = null;
 
     public function __construct(
         private readonly SessionHandler $store,
@@ -47,7 +54,7 @@ final class RememberMe
     ) {
     }
 
-    public static function ended(?\Throwable $cause = null): AuthenticationException
+    private static function ended(?\Throwable $cause = null): AuthenticationException
     {
         return new AuthenticationException('The device has been logged out.', 0, $cause);
     }
@@ -61,7 +68,7 @@ final class RememberMe
         if ($this->isIgnored) {
             throw new AuthenticationException('The browser has a newer session cookie.');
         }
-        $name = self::property(RememberMeAuthenticator::class, 'cookieName', $authenticator);
+        $name = CookieSettings::property(RememberMeAuthenticator::class, 'cookieName', $authenticator);
         $cookie = $this->links->received[$name] ?? new RememberCookie($name, $this->request->cookies->get($name));
         $this->requireDevice($cookie);
         $this->issued = self::issueTime($cookie, $authenticator);
@@ -72,7 +79,7 @@ final class RememberMe
         $this->links->sent = $maySendRenewed ? $cookie : null;
     }
 
-    /** Returns whether the last check() has failed although its cookie may be valid. */
+    /** Returns whether the last automatic login has failed although its cookie may be valid. */
     public function takeIgnored(): bool
     {
         $isIgnored = $this->isIgnored;
@@ -100,12 +107,48 @@ final class RememberMe
             $this->links->linkUsedCookie($cookie, $this->responseCookie()?->getValue(), $isResumed);
         } catch (StoreException $e) {
             // An exception here would make the firewall remove its token, and so log the device out.
-            $state->failure = $e->is('NOSESSION') ? null : $e;
+            $state->failure = $e->is('NOSESSION') || $e->isOverLimit() ? null : $e;
         }
     }
 
-    public function afterLogin(bool $hasPassword): void
+    /** Returns the exception that leaves a visitor if the server has refused an automatic login, or else `$error`. */
+    public function refusalFor(StoreException $error): \Exception
     {
+        if ($error->isOverLimit()) {
+            // The cookie stays, and works once there is room.
+            $this->isIgnored = true;
+            $this->links->session()->wasLoginOverLimit = true;
+            return new AuthenticationException('There is no room for the session.', 0, $error);
+        }
+        return match ($error->reason) {
+            'BLOCKED' => new AuthenticationException('The user is blocked.', 0, $error),
+            'REVOKED' => self::ended($error),
+            default => $error,
+        };
+    }
+
+    /** @param string|null $user the identifier of the firewall's user */
+    public function endCopies(?string $user): void
+    {
+        $this->copies ??= new CookieCopies($this->links, $this->request, $user);
+    }
+
+    public function finishCopies(): void
+    {
+        $copies = $this->copies;
+        $this->copies = null;
+        try {
+            $copies?->end();
+        } catch (StoreException $e) {
+            // Another request has renewed or ended the session, and only the current id gets a secret.
+            $e->throwUnless('NOSESSION', 'VERCONFLICT');
+        }
+    }
+
+    public function afterLogin(LoginSuccessEvent $login): void
+    {
+        $this->login = $login;
+        $hasPassword = $login->getPassport()->hasBadge(PasswordCredentials::class);
         $this->action = $hasPassword ? FirewallAction::PasswordLogin : FirewallAction::Login;
         $this->used = null;
     }
@@ -123,9 +166,11 @@ final class RememberMe
         $cookie = $this->responseCookie();
         $hasNewCookie = $this->isNew($cookie);
         if (!$hasNewCookie && $action === null) {
+            $this->releaseIfDeleted($cookie);
             return;
         }
         $replaced = $this->replacedCookies($cookie, $action);
+        $kept = $cookie === null ? $this->keptByLogin($replaced) : [];
         $this->links->received = array_diff_key($this->links->received, $replaced);
         $this->settled = $cookie;
         if ($hasNewCookie) {
@@ -138,7 +183,7 @@ final class RememberMe
         } else {
             $this->saveSession(continued: [], needsCurrentId: false);
         }
-        $this->updateLinks($cookie, $hasNewCookie, $replaced);
+        $this->updateLinks($cookie, $hasNewCookie, $replaced, $kept);
         $this->links->endDevicesOf($replaced);
         if ($isLogin) {
             $this->warnIfLoginWasDropped();
@@ -178,6 +223,7 @@ final class RememberMe
         }
         $handles = $cookie->handles($this->store->site);
         if (!$handles) {
+            $this->isIgnored = $this->links->scopeOf($cookie)->mayWorkElsewhere($cookie->origin);
             throw self::ended();
         }
     }
@@ -196,7 +242,8 @@ final class RememberMe
             return false;
         }
         $server = new Remembered($session);
-        if ($cookie->secret !== '' && $user === $cookie->owner) {
+        $isOwnDevice = $user === $cookie->owner && !$this->links->isForeign($cookie);
+        if ($cookie->secret !== '' && $isOwnDevice) {
             $isResumed = $server->resumeDevice($cookie->secret, $user, $data);
             if ($isResumed) {
                 return true;
@@ -204,10 +251,41 @@ final class RememberMe
         }
         // The cookie has no live secret. Its device may have been logged out since check().
         $this->requireDevice($cookie);
-        $session->login()->replacesDevice = $user === $cookie->owner;
-        // A linked cookie overrules a revocation, because its device is still there, and so was spared.
-        $server->logInWithout($cookie->value, $user, $data, $this->issued, overrules: $cookie->isLinked(...));
+        $session->login()->replacesDevice = $isOwnDevice;
+        $request = $this->request;
+        $headers = $request->headers;
+        $browser = [$cookie->value, $headers->get('Cookie'), $headers->get('User-Agent'), $request->getClientIp()];
+        $overrules = fn (): bool => $this->overrulesRevocation($cookie);
+        $server->logInWithout($browser, $user, $data, $this->issued, $overrules);
         return false;
+    }
+
+    /**
+     * Whether a cookie may log in although its user has had a revocation. It may if its device has survived that. So
+     * may one that can neither be linked nor tell its age, or each would be refused after the user's first revocation.
+     */
+    private function overrulesRevocation(RememberCookie $cookie): bool
+    {
+        $site = $this->store->site;
+        if ($cookie->isLinked()) {
+            return CookieScope::namespaceOf($cookie->origin, $site) === $site->namespace;
+        }
+        return $this->issued === Remembered::EARLIEST && $this->links->scopeOf($cookie)->isWider();
+    }
+
+    /** Symfony deletes the cookie if it rejects it, if the user has changed, and after each failed login. */
+    private function releaseIfDeleted(?Cookie $cookie): void
+    {
+        if ($cookie === null || $cookie->getValue() || !isset($this->links->received[$cookie->getName()])) {
+            return;
+        }
+        $deleted = $this->links->received[$cookie->getName()];
+        unset($this->links->received[$cookie->getName()]);
+        try {
+            $this->links->releaseCookie($deleted);
+        } catch (StoreException) {
+            // The page must not fail for this. The device then stays listed.
+        }
     }
 
     /** Stores the login of a custom authenticator. During a migration, revocations since its start apply to it. */
@@ -229,8 +307,8 @@ final class RememberMe
     }
 
     /**
-     * Returns the request's cookies that end: the one that the response sets or deletes, or else all of them after a
-     * login with a password.
+     * Returns the request's cookies that end: the one that the response sets or deletes, or else the firewall's own
+     * after a login with a password or as another user.
      *
      * @return array<string, RememberCookie>
      */
@@ -239,7 +317,36 @@ final class RememberMe
         if ($cookie !== null) {
             return array_intersect_key($this->links->received, [$cookie->getName() => 0]);
         }
-        return $action === FirewallAction::PasswordLogin ? $this->links->received : [];
+        if (!$action?->isLogin() || !$this->links->received) {
+            return [];
+        }
+        $name = $this->links->settings()->names()[$this->login->getFirewallName()] ?? '';
+        $own = array_intersect_key($this->links->received, [$name => 0]);
+        if ($action === FirewallAction::PasswordLogin) {
+            // Without the settings, any cookie may be the firewall's.
+            return $this->links->settings()->names() ? $own : $this->links->received;
+        }
+        return array_filter($own, fn (RememberCookie $each): bool => !$this->isOfLoginUser($each));
+    }
+
+    /**
+     * An authenticator without a RememberMeBadge leaves the cookie. The same user then stays remembered, unless her
+     * device has ended. Call this before the login ends the cookie's secret.
+     *
+     * @param array<string, RememberCookie> $replaced
+     * @return array<string, RememberCookie> those of them that get a new link
+     */
+    private function keptByLogin(array $replaced): array
+    {
+        $isKept = fn (RememberCookie $each): bool => $this->isOfLoginUser($each)
+            && in_array($each->cookieName, $this->links->settings()->names(), true)
+            && $each->handles($this->store->site);
+        return array_filter($replaced, $isKept);
+    }
+
+    private function isOfLoginUser(RememberCookie $cookie): bool
+    {
+        return $cookie->user() === $this->login->getAuthenticatedToken()->getUserIdentifier();
     }
 
     /**
@@ -252,7 +359,8 @@ final class RememberMe
         if (!$state?->open) {
             return;
         }
-        $state->session->login()->secrets = array_values(array_filter(array_column($continued, 'secret')));
+        $own = array_filter($continued, fn (RememberCookie $each): bool => !$this->links->isForeign($each));
+        $state->session->login()->secrets = array_values(array_filter(array_column($own, 'secret')));
         $state->save();
         if ($needsCurrentId) {
             self::reauthIfStale($state);
@@ -280,12 +388,17 @@ final class RememberMe
         }
     }
 
-    /** @param array<string, RememberCookie> $replaced */
-    private function updateLinks(?Cookie $cookie, bool $isNew, array $replaced): void
+    /**
+     * @param array<string, RememberCookie> $replaced
+     * @param array<string, RememberCookie> $kept see keptByLogin()
+     */
+    private function updateLinks(?Cookie $cookie, bool $isNew, array $replaced, array $kept): void
     {
         try {
             if ($isNew) {
                 $this->links->linkNewCookie(new RememberCookie($cookie->getName(), $cookie->getValue()), $replaced);
+            } elseif ($kept && $this->links->session()->user !== '') {
+                $this->links->relinkCookies($kept + $this->links->sharingSecretWith($kept));
             } else {
                 $names = $cookie === null ? array_keys($replaced) : [$cookie->getName()];
                 $this->links->unlinkCookies($names, $replaced);
@@ -318,17 +431,11 @@ final class RememberMe
     /** Only the signature handler signs a cookie's expiry, from which its time of issue follows. */
     private static function issueTime(RememberCookie $cookie, RememberMeAuthenticator $authenticator): int
     {
-        $handler = self::property(RememberMeAuthenticator::class, 'rememberMeHandler', $authenticator);
+        $handler = CookieSettings::property(RememberMeAuthenticator::class, 'rememberMeHandler', $authenticator);
         if (!$handler instanceof SignatureRememberMeHandler) {
             return Remembered::EARLIEST;
         }
-        $lifetime = self::property(AbstractRememberMeHandler::class, 'options', $handler)['lifetime'];
+        $lifetime = CookieSettings::property(AbstractRememberMeHandler::class, 'options', $handler)['lifetime'];
         return max(Remembered::EARLIEST, 1000 * min(time(), $cookie->expires() - $lifetime));
-    }
-
-    /** Reads a setting for which Symfony has no getter. */
-    private static function property(string $class, string $name, object $object): mixed
-    {
-        return (new \ReflectionProperty($class, $name))->getValue($object);
     }
 }

@@ -7,6 +7,7 @@ namespace Cloakroom\Symfony;
 use Cloakroom\Internal\RequestStart;
 use Cloakroom\SessionHandler;
 use Cloakroom\StoreException;
+use Psr\Container\ContainerInterface;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
 use Symfony\Component\HttpFoundation\Cookie;
 use Symfony\Component\HttpFoundation\Request;
@@ -20,16 +21,17 @@ use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInt
 use Symfony\Component\Security\Core\Event\AuthenticationSuccessEvent;
 use Symfony\Component\Security\Core\Exception\AuthenticationException;
 use Symfony\Component\Security\Http\Authenticator\Debug\TraceableAuthenticator;
-use Symfony\Component\Security\Http\Authenticator\Passport\Credentials\PasswordCredentials;
 use Symfony\Component\Security\Http\Authenticator\RememberMeAuthenticator;
 use Symfony\Component\Security\Http\Event\CheckPassportEvent;
 use Symfony\Component\Security\Http\Event\LoginFailureEvent;
 use Symfony\Component\Security\Http\Event\LoginSuccessEvent;
 use Symfony\Component\Security\Http\Event\LogoutEvent;
+use Symfony\Component\Security\Http\RememberMe\RememberMeHandlerInterface;
 use Symfony\Component\Security\Http\RememberMe\ResponseListener;
+use Symfony\Contracts\Service\ServiceSubscriberInterface;
 
 /** Reports firewall logins to the handler, and links each `remember_me` cookie to its device, so both end together. */
-final class SecurityListener implements EventSubscriberInterface
+final class SecurityListener implements EventSubscriberInterface, ServiceSubscriberInterface
 {
     /** The request attributes for its RememberMe and its CookieLinks. An ordinary page needs at most the latter. */
     private const REMEMBER_ME = '_cloakroom_remember_me';
@@ -40,6 +42,7 @@ final class SecurityListener implements EventSubscriberInterface
     /**
      * @param string $secret encrypts the cookie, so that nobody can remove its link to the device
      * @param list<?string> $previousSecrets earlier values of `$secret`, whose cookies stay valid
+     * @param ContainerInterface|null $services has the subscribed services. `autoconfigure` passes it.
      */
     public function __construct(
         private readonly SessionHandler $store,
@@ -47,11 +50,13 @@ final class SecurityListener implements EventSubscriberInterface
         private readonly TokenStorageInterface $tokens,
         #[\SensitiveParameter] string $secret,
         #[\SensitiveParameter] array $previousSecrets = [],
+        private readonly ?ContainerInterface $services = null,
     ) {
         // An unset environment variable gives an empty entry.
         $previousSecrets = array_values(array_filter($previousSecrets));
         $this->cipher = new Cipher([$secret, ...$previousSecrets]);
         $store->beforeDeviceCall = $this->storeLogin(...);
+        $store->onEndCookieCopies = $this->endCookieCopies(...);
         $store->site->secret = $store->site->secret ?: $secret;
         $store->site->previousSecrets = $previousSecrets;
         $store->site->route = static function () use ($requests): string {
@@ -75,8 +80,14 @@ final class SecurityListener implements EventSubscriberInterface
             LoginSuccessEvent::class => [['onLogin', 256], ['afterRenewal', -1]],
             LoginFailureEvent::class => ['onFailure', 4096],
             LogoutEvent::class => ['onLogout', 256],
-            KernelEvents::RESPONSE => [['storeLoginAndLinkCookie', -999], ['afterSave', -1001]],
+            KernelEvents::RESPONSE => [['beforeSave', -999], ['afterSave', -1001]],
         ];
+    }
+
+    /** The `remember_me` handlers have the attributes with which a cookie is sent again. Few requests load them. */
+    public static function getSubscribedServices(): array
+    {
+        return ['?' . RememberMeHandlerInterface::class];
     }
 
     /** Records the request's start, because a lazy firewall checks the password before it starts the session. */
@@ -98,6 +109,7 @@ final class SecurityListener implements EventSubscriberInterface
             if ($parts) {
                 $request->cookies->set("$name", $parts[0]);
                 $this->links($request)->received[$name] = new RememberCookie("$name", ...$parts);
+                $this->links($request)->decrypted[] = "$name";
             } else {
                 // The cookie has another secret. In Symfony 5.4, a token provider's handler would fail the request.
                 $request->cookies->remove("$name");
@@ -130,11 +142,7 @@ final class SecurityListener implements EventSubscriberInterface
             $this->rememberMe()->logIn();
         } catch (StoreException | AuthenticationException $e) {
             $request->getSession()->remove($key);
-            throw match ($e instanceof StoreException ? $e->reason : null) {
-                'BLOCKED' => new AuthenticationException('The user is blocked.', 0, $e),
-                'REVOKED' => RememberMe::ended($e),
-                default => $e,
-            };
+            throw $e instanceof StoreException ? $this->rememberMe()->refusalFor($e) : $e;
         }
     }
 
@@ -143,7 +151,7 @@ final class SecurityListener implements EventSubscriberInterface
         $this->allowLogin();
         $isStateful = $this->requests->getMainRequest()?->attributes->has(Tokens::KEY);
         if ($isStateful && !$event->getAuthenticatedToken() instanceof RememberMeToken) {
-            $this->rememberMe()->afterLogin(hasPassword: $event->getPassport()->hasBadge(PasswordCredentials::class));
+            $this->rememberMe()->afterLogin($event);
         }
     }
 
@@ -170,11 +178,24 @@ final class SecurityListener implements EventSubscriberInterface
         $this->rememberMe()->afterLogout();
     }
 
+    public function beforeSave(ResponseEvent $event): void
+    {
+        $this->storeLoginAndLinkCookie($event);
+    }
+
+    public function afterSave(ResponseEvent $event): void
+    {
+        if ($event->isMainRequest()) {
+            $this->store->requestStart = null;
+            $event->getRequest()->attributes->get(self::REMEMBER_ME)?->withdrawOutdated($event->getResponse());
+        }
+    }
+
     /**
      * Stores a firewall's login or logout, with or without "remember me", just before Symfony would save the session.
      * A `remember_me` cookie can only be linked once its session is stored. An ordinary page is left to Symfony's save.
      */
-    public function storeLoginAndLinkCookie(ResponseEvent $event): void
+    private function storeLoginAndLinkCookie(ResponseEvent $event): void
     {
         $request = $event->getRequest();
         $cookie = $request->attributes->get(ResponseListener::COOKIE_ATTR_NAME);
@@ -185,11 +206,29 @@ final class SecurityListener implements EventSubscriberInterface
             return;
         }
         $this->removeLeftoverToken($request);
-        if (!$hasActed) {
+        $hasNewPassword = $this->hasNewPassword($request);
+        if (!$hasActed && !$hasNewPassword) {
             return;
         }
+        $this->storeAndLink($request, $hasNewPassword);
+        $links = $this->links($request);
+        if ($cookie?->getValue()) {
+            $this->addLink($event->getResponse(), $cookie, $links->sent);
+        }
+        foreach ($links->relinked as $relinked) {
+            $this->addLink($event->getResponse(), $links->settings()->cookie($relinked, $request), $relinked);
+        }
+    }
+
+    private function storeAndLink(Request $request, bool $hasNewPassword): void
+    {
+        $rememberMe = $this->rememberMe($request);
         try {
-            $this->rememberMe($request)->storeLoginAndLinks();
+            $rememberMe->storeLoginAndLinks();
+            if ($hasNewPassword) {
+                $this->endCookieCopies();
+            }
+            $rememberMe->finishCopies();
         } catch (StoreException $e) {
             $state = $this->store->requestState();
             if (!$state?->open) {
@@ -198,16 +237,28 @@ final class SecurityListener implements EventSubscriberInterface
             // Defer the error to the save, which closes the session before it throws.
             $state->failure = $e;
         }
-        if ($cookie?->getValue()) {
-            $this->addLink($event->getResponse(), $cookie, $this->links($request)->sent);
-        }
     }
 
-    public function afterSave(ResponseEvent $event): void
+    /** Symfony has no event for a password change, but by now the firewall has put the changed user in the session. */
+    private function hasNewPassword(Request $request): bool
     {
-        if ($event->isMainRequest()) {
-            $this->store->requestStart = null;
-            $event->getRequest()->attributes->get(self::REMEMBER_ME)?->withdrawOutdated($event->getResponse());
+        $state = $this->store->requestState();
+        $key = $request->attributes->get(Tokens::KEY);
+        if (!$state?->open || !$key) {
+            return false;
+        }
+        return Tokens::hasNewPassword($key, $_SESSION[Bags::ATTRIBUTES][$key] ?? null, $state->stored);
+    }
+
+    private function endCookieCopies(): void
+    {
+        $request = $this->requests->getMainRequest();
+        if ($request === null) {
+            return;
+        }
+        $links = $this->links($request);
+        if ($links->received || $links->sent || $links->settings()->names()) {
+            $this->rememberMe($request)->endCopies($this->tokens->getToken()?->getUserIdentifier());
         }
     }
 
@@ -226,7 +277,8 @@ final class SecurityListener implements EventSubscriberInterface
         if ($sent === null) {
             $response->headers->removeCookie($cookie->getName(), $cookie->getPath(), $cookie->getDomain());
         } elseif ($sent->isLinked()) {
-            $value = $this->cipher->encrypt($cookie->getValue(), $sent->owner, $sent->mark, $sent->secret);
+            $origin = $sent->origin === '' ? [] : [$sent->origin];
+            $value = $this->cipher->encrypt($cookie->getValue(), $sent->owner, $sent->mark, $sent->secret, ...$origin);
             $response->headers->setCookie($cookie->withValue($value));
         }
     }
@@ -268,7 +320,7 @@ final class SecurityListener implements EventSubscriberInterface
     private function links(Request $request): CookieLinks
     {
         if (!$request->attributes->has(self::LINKS)) {
-            $request->attributes->set(self::LINKS, new CookieLinks($this->store, $request));
+            $request->attributes->set(self::LINKS, new CookieLinks($this->store, $request, $this->services));
         }
         return $request->attributes->get(self::LINKS);
     }

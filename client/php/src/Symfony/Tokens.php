@@ -63,6 +63,23 @@ final class Tokens
         return $logins ? array_filter(array_diff_assoc($logins, self::logins($before))) : [];
     }
 
+    /**
+     * Whether a firewall's user has another password than in the token that the request has read.
+     *
+     * @param string $key the session key of the firewall's token
+     * @param array<mixed> $before the session's fields
+     */
+    public static function hasNewPassword(string $key, mixed $token, array $before): bool
+    {
+        $oldToken = $before[Bags::ATTRIBUTES . "/$key"] ?? null;
+        if ($oldToken === $token || !is_string($oldToken) || !is_string($token)) {
+            return false;
+        }
+        $old = self::password($oldToken);
+        $new = self::password($token);
+        return $old !== null && $new !== null && $old !== $new && self::login($oldToken) === self::login($token);
+    }
+
     /** Stops the firewall from deleting its token during the error response, after the session failed to load. */
     public static function keepAfterFailedRead(): void
     {
@@ -71,6 +88,17 @@ final class Tokens
             if ($event instanceof RequestEvent) {
                 $event->getRequest()->attributes->remove(self::KEY);
             }
+        }
+    }
+
+    /** Returns null for an impersonation, and for a user who has no password or does not serialize it. */
+    private static function password(string $serialized): ?string
+    {
+        try {
+            $token = @unserialize($serialized);
+            return $token instanceof SwitchUserToken ? null : $token->getUser()->getPassword();
+        } catch (\Throwable) {
+            return null;
         }
     }
 

@@ -1,0 +1,99 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Symfony;
+
+use Cloakroom\Device;
+use Cloakroom\Internal\Remembered;
+use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\Security\Http\RememberMe\ResponseListener;
+
+/**
+ * @internal Ends the copies of a browser's `remember_me` cookies, while the browser itself stays remembered.
+ *
+ * The object is created before the other devices end, because a cookie may still be linked to one of them. end() runs
+ * with the response, so that no cookie is replaced unless its successor can be sent.
+ */
+final class CookieCopies
+{
+    /** @var array<string, RememberCookie> The cookies that the browser keeps, by name. */
+    private readonly array $kept;
+    /** @var list<string> The names of the cookies whose marks the session has. */
+    private readonly array $marked;
+
+    /** @param string|null $user the identifier of the firewall's user */
+    public function __construct(
+        private readonly CookieLinks $links,
+        private readonly Request $request,
+        private readonly ?string $user,
+    ) {
+        $session = $links->session();
+        $devices = $session->site->users()->devices($session->user, $session->id);
+        $own = array_filter($devices, static fn (Device $each): bool => $each->current);
+        $this->marked = $own ? RememberCookie::namesAt(reset($own)) : [];
+        $this->kept = array_filter($this->browsersCookies(), $this->isKept(...));
+    }
+
+    public function end(): void
+    {
+        $session = $this->links->session();
+        if ($session->user === '' || (!$this->kept && !$this->marked)) {
+            return;
+        }
+        if (array_diff(array_keys($this->kept), $this->links->settings()->names())) {
+            error_log(Remembered::UNLINKED_WARNING . ": to end its copies, use autoconfigure and Symfony's handlers");
+            return;
+        }
+        // Symfony may have issued or deleted a cookie since this object was created.
+        $cookies = array_intersect_key($this->browsersCookies(), $this->kept);
+        $issued = $this->links->sent;
+        if ($issued?->isLinked() && $issued->owner === $session->user) {
+            $cookies += array_intersect_key($this->browsersCookies(), [$issued->cookieName => 0]);
+        }
+        $this->links->relinkCookies($cookies);
+        foreach (array_diff($this->marked, array_keys($cookies)) as $name) {
+            (new RememberCookie($name, ''))->markSession($session);
+        }
+    }
+
+    /** @return array<string, RememberCookie> the cookies that the browser will have after this response, by name */
+    private function browsersCookies(): array
+    {
+        $cookies = $this->links->received;
+        foreach ($this->links->settings()->names() as $name) {
+            $value = $this->request->cookies->all()[$name] ?? null;
+            if (is_string($value) && !in_array($name, $this->links->decrypted, true)) {
+                $cookies[$name] ??= new RememberCookie($name, $value);
+            }
+        }
+        $set = $this->request->attributes->get(ResponseListener::COOKIE_ATTR_NAME);
+        if ($set === null) {
+            return $cookies;
+        }
+        $name = $set->getName();
+        $sent = $this->links->sent;
+        if (!$set->getValue()) {
+            unset($cookies[$name]);
+        } elseif ($sent !== null) {
+            $cookies[$name] = $sent->withValue($set->getValue());
+        }
+        return $cookies;
+    }
+
+    private function isKept(RememberCookie $cookie): bool
+    {
+        // A link vouches for a cookie after a revocation, so no cookie of another user may get one.
+        $isUsers = $this->user !== null && $cookie->user() === $this->user;
+        if (!$cookie->isLinked()) {
+            return $isUsers;
+        }
+        $session = $this->links->session();
+        if ($cookie->owner !== $session->user) {
+            return false;
+        }
+        // If the same request was sent twice, the first may just have replaced the mark.
+        $mayBeDuplicate = $isUsers && in_array($cookie->cookieName, $this->marked, true);
+        return $mayBeDuplicate || $cookie->handles($session->site);
+    }
+}
