@@ -254,6 +254,14 @@ class FrameworkDecides(RememberCase):
             self.page(self.LOGIN)
         self.assertEqual([self.remembered(self.browser), self.remembered(second)], ["ana"] * 2)
 
+    def test_tab_of_an_automatic_login_does_not_restore_the_old_password_hash(self) -> None:
+        self.page(self.REMEMBER)
+        first, second = restarted(self.browser), restarted(self.browser)
+        note = "$user = Auth::user(); %s session(['password_hash_web' => $user->password]);"
+        with first.slow("/", **self.words(note % "" + WAIT)):
+            self.page(note % "$user->password = 'new';", second)
+        self.assertEqual(self.page("return session('password_hash_web');", second), "new")
+
     def test_untied_cookie_gets_the_guards_duration(self) -> None:
         self.page(self.WEEK + WHO, browser := self.untied())
         self.assertEqual(self.days(browser), 7)

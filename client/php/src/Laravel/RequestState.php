@@ -144,6 +144,9 @@ final class RequestState
         $needsPreviousKey = !$this->cookieDue && request()->attributes->has(PreviousKeys::OUTDATED_COOKIE);
         $sendsCookie = $this->shouldSendCookie($needsPreviousKey);
         $data = $this->data($attributes, $sendsCookie);
+        if ($session->id === $session->resumedId) {
+            $data = $this->withoutStalePasswordHash($data);
+        }
         $storedTime = $session->fields()[self::COOKIE_SENT] ?? null;
         if ($sendsCookie && $needsPreviousKey && "$this->cookieSent" === $storedTime) {
             // The cookie was last sent in this very second. Without a change, no write would confirm the id.
@@ -277,6 +280,25 @@ final class RequestState
         }
         $isOld = time() - $this->cookieSent > min($session->lifetime() / 20, self::MAX_COOKIE_LAG_SECONDS);
         return ($isOld && !$this->public) || $needsPreviousKey || !$session->isStored();
+    }
+
+    /**
+     * Two tabs log in automatically, into one session, and one of them changes the password. AuthenticateSession has
+     * given the other the old hash, because its session had none yet. Storing that last would log the browser out.
+     *
+     * @param array<mixed> $data
+     * @return array<mixed>
+     */
+    private function withoutStalePasswordHash(array $data): array
+    {
+        $session = $this->session;
+        $key = "password_hash_{$this->rememberMe->guard}";
+        $isFirstHash = isset($data[$key]) && !isset($session->fields()[$key]);
+        if (!$isFirstHash || $this->watchedUser?->getAuthPassword() !== $this->watchedHash) {
+            return $data;
+        }
+        $latest = $session->site->current($session->id, $session->user);
+        return isset($latest?->fields()[$key]) ? array_diff_key($data, [$key => 0]) : $data;
     }
 
     /** Lets the response send the cookie, unless a concurrent write turns out to have replaced the id. */
