@@ -1,7 +1,6 @@
 """Tests ids and cookies in PHP's managed handler, before and after the headers are sent."""
 
 import base64
-import hashlib
 import time
 
 from pages import DAY, Browser, Pages, refusing
@@ -44,7 +43,7 @@ class LoginMarker(Pages):
 
     def test_no_cookie_reaches_the_marker(self) -> None:
         self.double_click()
-        marker = "~login:" + hashlib.sha256(f"shop\0{self.id()}".encode()).hexdigest()
+        marker = self.marker(self.browser)
         drop_in = f"""$redis = new Redis(); $redis->connect('127.0.0.1', {self.place.port});
             session_set_save_handler(new Cloakroom\\DropInHandler($redis, 'shop'));
             session_start();"""
@@ -206,12 +205,13 @@ class Cookies(Pages):
                                       ("", RENEW, 2)):
             self.setUp()
             self.page("start(); $_SESSION['cart'] = 3;")
+            visitor = self.browser.copy()
             for browser in (self.browser.copy(), self.browser):
                 shown = self.page(f"""start({options}); $_SESSION['user'] = 'ana'; {renew}
                     return session_id();""", browser)
                 self.assertEqual(self.session(browser)["user"], "ana")
                 self.assertEqual(browser.cookie.endswith(shown), bool(renew))
-            self.assertEqual(self.stats()["live"], count)
+            self.assertEqual(self.live_without_marker(visitor), count)
 
     def test_password_never_joins_a_second_factor_on_the_same_path(self) -> None:
         self.page(self.LOGIN)

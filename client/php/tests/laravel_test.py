@@ -110,6 +110,7 @@ class Laravel(LaravelCase):
     def test_replaced_id_gets_no_cookie_from_other_middleware(self) -> None:
         self.page("session(['cart' => 3]);")
         tab = self.browser.copy()
+        tab.own_headers = {"Sec-Fetch-Dest": "empty"}
         self.page(self.LOGIN)
         for own in ("", "listed"):
             self.page("cookie()->queue('XSRF-TOKEN', csrf_token());", tab, own=own)
