@@ -266,6 +266,11 @@ class FrameworkDecides(SymfonyCase):
             browser.get("/end-others")
             self.assertEqual((restarted(old, self.app).user, restarted(browser).user), (None, user))
 
+    def test_login_right_after_an_automatic_one_keeps_the_browser_remembered(self) -> None:
+        browser = restarted(self.remembered())
+        self.calls(browser, ["login", "ana"])
+        self.assertEqual((restarted(browser).user, len(self.handles())), ("ana", 1))
+
     def test_login_that_leaves_the_cookie_ends_another_users_device(self) -> None:
         browser = restarted(self.remembered())
         browser.get("/login", user="bob", no_badge=1)

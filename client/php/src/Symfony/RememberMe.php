@@ -169,10 +169,14 @@ final class RememberMe
             $this->releaseIfDeleted($cookie);
             return;
         }
+        $this->settled = $cookie;
+        if (!$hasNewCookie && $cookie?->getValue() && $action->isLogin()) {
+            // An automatic login of this request has renewed the cookie, and the later login has left it as it is.
+            $cookie = null;
+        }
         $replaced = $this->replacedCookies($cookie, $action);
         $kept = $cookie === null ? $this->keptByLogin($replaced) : [];
         $this->links->received = array_diff_key($this->links->received, $replaced);
-        $this->settled = $cookie;
         if ($hasNewCookie) {
             // The new cookie is sent only if its link succeeds.
             $this->links->sent = null;
