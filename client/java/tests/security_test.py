@@ -65,9 +65,8 @@ class Security(ShopCase):
         self.policy("anon-unread", 60)
         self.login()
         calls(Browser(self.app), ["ExpireAll", self.name])
-        # The other session is the login's marker.
-        sessions = map(named, self.place.call("SESSION.SCAN", NAMESPACE)[1])
-        self.assertGreater(max(each["deadline"] - each["created"] for each in sessions), 60_000)
+        notice, = map(named, self.place.call("SESSION.SCAN", NAMESPACE)[1])
+        self.assertGreater(notice["deadline"] - notice["created"], 60_000)
 
     def test_expire_now_lets_the_browser_log_in_again_at_once(self) -> None:
         browser = self.login()

@@ -41,18 +41,6 @@ class LoginMarker(Pages):
             self.page(self.SUBMIT)
         self.assertEqual(self.session()["user"], "ana")
 
-    def test_no_cookie_reaches_the_marker(self) -> None:
-        self.double_click()
-        marker = self.marker(self.browser)
-        drop_in = f"""$redis = new Redis(); $redis->connect('127.0.0.1', {self.place.port});
-            session_set_save_handler(new Cloakroom\\DropInHandler($redis, 'shop'));
-            session_start();"""
-        name = self.browser.cookie.partition("=")[0]
-        for start in ("start();", drop_in):
-            self.browser.cookie = f"{name}={marker}"
-            self.page(f"{start} session_destroy();")
-            self.assertTrue(self.place.call("SESSION.GET", marker, "NOTOUCH"))
-
 
 class Cookies(Pages):
     def test_session_id_matches_the_cookie(self) -> None:
@@ -205,13 +193,12 @@ class Cookies(Pages):
                                       ("", RENEW, 2)):
             self.setUp()
             self.page("start(); $_SESSION['cart'] = 3;")
-            visitor = self.browser.copy()
             for browser in (self.browser.copy(), self.browser):
                 shown = self.page(f"""start({options}); $_SESSION['user'] = 'ana'; {renew}
                     return session_id();""", browser)
                 self.assertEqual(self.session(browser)["user"], "ana")
                 self.assertEqual(browser.cookie.endswith(shown), bool(renew))
-            self.assertEqual(self.live_without_marker(visitor), count)
+            self.assertEqual(self.stats()["live"], count)
 
     def test_password_never_joins_a_second_factor_on_the_same_path(self) -> None:
         self.page(self.LOGIN)

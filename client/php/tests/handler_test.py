@@ -79,7 +79,7 @@ class Php(Pages):
                     old = self.browser.copy()
                     self.page(f"start(); {code} $_SESSION['late'] = 1;")
                     self.assertEqual(self.session(), cart | {"user": "ana", "late": 1})
-                    self.assertEqual((self.live_without_marker(old), self.session(old)), (1, []))
+                    self.assertEqual((self.stats()["live"], self.session(old)), (1, []))
                     self.assertEqual(self.stored()["user"], b"ana")
 
     def test_login_is_saved_when_the_page_only_redirects(self) -> None:
@@ -223,11 +223,10 @@ class Php(Pages):
             use Symfony\\Component\\HttpFoundation\\Session as S;
             $s = new S\\Session(new S\\Storage\\NativeSessionStorage([], $store));"""
         self.page(f"{begin} $s->set('cart', 3); $s->save();")
-        visitor = self.browser.copy()
         self.assertEqual(self.page(f"""{begin} $s->start(); $s->migrate(true);
             $s->set('user', 'ana'); $s->save(); return $s->getId();"""), self.id())
         self.assertEqual(self.page(f"{begin} return $s->all();"), {"cart": 3, "user": "ana"})
-        self.assertEqual((self.stored()["user"], self.live_without_marker(visitor)), (b"ana", 1))
+        self.assertEqual((self.stored()["user"], self.stats()["live"]), (b"ana", 1))
         self.page(f"{begin} $s->start(); $s->invalidate(); $s->save();")
         self.assertEqual(self.stats()["live"], self.stats()["anonymous"])
         old = self.browser.copy()

@@ -1,7 +1,6 @@
 """The base of the package's tests. Each request runs a piece of PHP as its page."""
 
 import contextlib
-import hashlib
 import http.client
 import json
 import pathlib
@@ -125,15 +124,6 @@ class Pages(unittest.TestCase):
 
     def stats(self) -> dict[str, int]:
         return named(self.place.call("SESSION.STATS", NAMESPACE))
-
-    def marker(self, visitor: Browser) -> str:
-        """Returns the id of the marker that a login with this browser's cookie leaves."""
-        text = f"{NAMESPACE}\0{visitor.cookie.partition('=')[2]}"
-        return "~login:" + hashlib.sha256(text.encode()).hexdigest()
-
-    def live_without_marker(self, visitor: Browser) -> int:
-        self.place.call("SESSION.DESTROY", self.marker(visitor))
-        return self.stats()["live"]
 
     def id(self) -> str:
         return self.browser.cookie.partition("=")[2]

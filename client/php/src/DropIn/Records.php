@@ -145,10 +145,6 @@ final class Records
      */
     public function storedId(string $id): string
     {
-        if (\str_starts_with($id, '~login:')) {
-            // PHP passes on any cookie, and none may reach a LoginMarker of that handler.
-            return "~$id";
-        }
         $successor = \strlen($id) === 47 ? Ids::successor($id) : null;
         if ($successor === null) {
             return $id;

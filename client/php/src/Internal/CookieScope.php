@@ -13,7 +13,7 @@ use Cloakroom\StoreException;
  *
  * - The remember cookie's domain is wider than the session cookie's. New cookies then stay unlinked.
  * - The hosts' session cookies or namespaces have different names. No host sees that in its own settings, so a linked
- *   cookie with a domain names its *origin*, the namespace and session cookie of its device.
+ *   cookie with a domain names its *issuer*, the namespace and session cookie of its device.
  *
  * A linked cookie in either set-up is *foreign*. It logs in while its device lasts, but into a session of its own, and
  * never ends a running session.
@@ -38,9 +38,9 @@ final class CookieScope
     }
 
     /** Returns the namespace of a cookie's device. */
-    public static function namespaceOf(string $origin, Site $site): string
+    public static function namespaceOf(string $issuer, Site $site): string
     {
-        return $origin === '' ? $site->namespace : rawurldecode(explode('/', $origin)[0]);
+        return $issuer === '' ? $site->namespace : rawurldecode(explode('/', $issuer)[0]);
     }
 
     /** Whether the remember cookie reaches hosts that the session cookie does not. */
@@ -52,31 +52,31 @@ final class CookieScope
         return $this->sessionDomain === '' || str_ends_with($this->sessionDomain, ".$this->domain");
     }
 
-    /** Returns the origin for a cookie that this host links. A cookie without a domain needs none. */
-    public function origin(): string
+    /** Returns the issuer for a cookie that this host links. A cookie without a domain needs none. */
+    public function issuer(): string
     {
-        return $this->domain === '' ? '' : $this->ownOrigin();
+        return $this->domain === '' ? '' : $this->ownIssuer();
     }
 
     /** Whether a cookie whose device is not found may still work at another host, so that it must not be deleted. */
-    public function mayWorkElsewhere(string $origin): bool
+    public function mayWorkElsewhere(string $issuer): bool
     {
-        return $origin === '' ? $this->domain !== '' : $origin !== $this->ownOrigin();
+        return $issuer === '' ? $this->domain !== '' : $issuer !== $this->ownIssuer();
     }
 
     /**
      * @param array<mixed> $cookies the request's cookies, by name
      * @param \Closure(): list<string> $handles returns the handles of the linked cookie's device
      */
-    public function isForeign(string $origin, #[\SensitiveParameter] array $cookies, \Closure $handles): bool
+    public function isForeign(string $issuer, #[\SensitiveParameter] array $cookies, \Closure $handles): bool
     {
         if ($this->isWider()) {
             return true;
         }
-        if ($origin !== '' || $this->domain === '') {
-            return $this->mayWorkElsewhere($origin);
+        if ($issuer !== '' || $this->domain === '') {
+            return $this->mayWorkElsewhere($issuer);
         }
-        // Version 0.6.0 names no origin. But the browser also sends the other host's session cookie, while it has one.
+        // Version 0.6.0 names no issuer. But the browser also sends the other host's session cookie, while it has one.
         $others = $this->otherSessions($cookies);
         return $others && array_intersect($others, $handles());
     }
@@ -87,7 +87,7 @@ final class CookieScope
         $this->site->logOnceADay('hosts', Remembered::UNLINKED_WARNING . ": $reason");
     }
 
-    private function ownOrigin(): string
+    private function ownIssuer(): string
     {
         return rawurlencode($this->site->namespace) . '/' . rawurlencode($this->sessionCookie);
     }

@@ -11,11 +11,11 @@ use Cloakroom\StoreException;
  *
  * A visitor double-clicks a login form. The browser drops the first reply, and the second request finds no session, so
  * its CSRF token fails. The next login form needs a session, although the browser still has the replaced id. So such a
- * login leaves a marker, an empty session whose id follows from the visitor's, with which pages may start a session.
+ * login leaves a marker, a tombstone whose id follows from the visitor's, with which pages may start a session. A
+ * tombstone is in no count of sessions, and no cookie can open it.
  */
 final class LoginMarker
 {
-    /** No managed store accepts a cookie with these characters, and DropIn\Records::storedId() avoids them. */
     private const PREFIX = '~login:';
     private const PAGE_DESTINATIONS = ['document', 'frame', 'iframe'];
 
@@ -29,6 +29,7 @@ final class LoginMarker
         $args = ['SESSION.PUT', $this->site->namespace, $this->id(), '', 'NX', 'IDLE', $seconds];
         try {
             $this->site->connection->call($args);
+            $this->site->call('DESTROY', $this->id());
         } catch (StoreException) {
             // The login is stored, and must not fail. Without a marker, the rule holds without its exception.
         }
@@ -41,7 +42,13 @@ final class LoginMarker
         if ($headers === null || self::isBackgroundRequest($headers)) {
             return false;
         }
-        return $this->site->call('GET', $this->id(), ['NOTOUCH', 'NODATA']) !== null;
+        try {
+            // This PUT creates nothing, and only a tombstone makes it fail with NOSESSION.
+            $this->site->connection->call(['SESSION.PUT', $this->site->namespace, $this->id(), '', 'XX']);
+            return false;
+        } catch (StoreException $e) {
+            return $e->is('NOSESSION');
+        }
     }
 
     /**

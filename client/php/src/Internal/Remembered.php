@@ -36,9 +36,9 @@ final class Remembered
     }
 
     /** @return array{user: string, handle: string}|null the secret's session, or null if there is none */
-    public function find(#[\SensitiveParameter] string $secret, string $origin = ''): ?array
+    public function find(#[\SensitiveParameter] string $secret, string $issuer = ''): ?array
     {
-        $namespace = CookieScope::namespaceOf($origin, $this->site);
+        $namespace = CookieScope::namespaceOf($issuer, $this->site);
         if ($namespace === $this->site->namespace) {
             return $this->call(['SESSION.RESUME', $namespace, $secret, 'PEEK']) ?: null;
         }
@@ -105,9 +105,9 @@ final class Remembered
     }
 
     /** Ends the secret of a cookie that is gone without a logout. Its device ends too, if it has timed out. */
-    public function release(#[\SensitiveParameter] string $secret, string $origin): void
+    public function release(#[\SensitiveParameter] string $secret, string $issuer): void
     {
-        $args = ['SESSION.FORGET', CookieScope::namespaceOf($origin, $this->site), $secret, 'KEEP'];
+        $args = ['SESSION.FORGET', CookieScope::namespaceOf($issuer, $this->site), $secret, 'KEEP'];
         try {
             $this->site->connection->call($args);
         } catch (StoreException) {

@@ -51,7 +51,7 @@ final class CookieDevices
         }
         $handles = fn (): array => (array) ($this->deviceOf($cookie)['handle'] ?? []);
         return $this->isForeign[$cookie->secret]
-            ??= $this->scopeOf($cookie)->isForeign($cookie->origin, request()->cookies->all(), $handles);
+            ??= $this->scopeOf($cookie)->isForeign($cookie->issuer, request()->cookies->all(), $handles);
     }
 
     /** Returns when the cookie's secret ends, or null if it has. */
@@ -62,7 +62,7 @@ final class CookieDevices
             return null;
         }
         $site = $this->session->site;
-        $users = $site->users(CookieScope::namespaceOf($cookie->origin, $site));
+        $users = $site->users(CookieScope::namespaceOf($cookie->issuer, $site));
         return $this->ends[$cookie->secret] ??= $users->rememberedUntil($device['user'], $device['handle']);
     }
 
@@ -103,7 +103,7 @@ final class CookieDevices
     public function release(Recaller $cookie): void
     {
         if ($cookie->secret !== null && !isset($this->unlinked[$cookie->secret])) {
-            $this->server->release($cookie->secret, $cookie->origin);
+            $this->server->release($cookie->secret, $cookie->issuer);
             $this->unlinked[$cookie->secret] = true;
         }
     }
@@ -115,7 +115,7 @@ final class CookieDevices
             return null;
         }
         if (!array_key_exists($cookie->secret, $this->devices)) {
-            $this->devices[$cookie->secret] = $this->server->find($cookie->secret, $cookie->origin);
+            $this->devices[$cookie->secret] = $this->server->find($cookie->secret, $cookie->issuer);
         }
         return $this->devices[$cookie->secret];
     }

@@ -68,7 +68,7 @@ final class CookieLinks
             $this->offerLinked($cookie);
         } elseif ($cookie->secret === null || $this->server->isUnavailable) {
             $this->offered[$cookie->key()] = $cookie;
-        } elseif ($this->devices->scopeOf($cookie)->mayWorkElsewhere($cookie->origin)) {
+        } elseif ($this->devices->scopeOf($cookie)->mayWorkElsewhere($cookie->issuer)) {
             request()->cookies->remove($name);
         } else {
             // The cookie's device has ended.
@@ -308,7 +308,7 @@ final class CookieLinks
     {
         // The end of another device may have changed the user's remember token, which the guard compares.
         $cookie = (new RememberMe($cookie->guard))->updated($cookie) ?? $cookie;
-        request()->cookies->set($cookie->name, $cookie->text($cookie->secret, $cookie->origin));
+        request()->cookies->set($cookie->name, $cookie->text($cookie->secret, $cookie->issuer));
         $this->offered[$cookie->key()] = $cookie;
         if ($cookie->guard !== $this->rememberMe->guard && $this->session->user === '') {
             // Let the owner's guard resume the device first, so that this login becomes part of it.
@@ -333,7 +333,7 @@ final class CookieLinks
     {
         $site = $this->session->site;
         if ($this->devices->ownerOf($cookie) !== null) {
-            return CookieScope::namespaceOf($cookie->origin, $site) === $site->namespace;
+            return CookieScope::namespaceOf($cookie->issuer, $site) === $site->namespace;
         }
         if ($this->server->isUnavailable || $this->devices->scopeOf($cookie)->isWider()) {
             return true;
@@ -371,10 +371,10 @@ final class CookieLinks
     /** Queues a cookie with its secret, if it has one. If it was another host's, the secret that it had there ends. */
     private function linkCookie(Recaller $cookie, #[\SensitiveParameter] ?string $secret): void
     {
-        $origin = $this->devices->scopeOf($cookie)->origin();
-        $cookie->queue($secret, $origin);
+        $issuer = $this->devices->scopeOf($cookie)->issuer();
+        $cookie->queue($secret, $issuer);
         if ($secret !== null) {
-            $this->linked[$cookie->name] = $cookie->text($secret, $origin);
+            $this->linked[$cookie->name] = $cookie->text($secret, $issuer);
         }
         $old = $this->received[$cookie->name] ?? null;
         if ($old !== null && $old->secret !== $secret && $this->devices->isForeign($old)) {
@@ -440,7 +440,7 @@ final class CookieLinks
             return;
         }
         foreach (array_intersect_key($issued, $this->secrets()) as $name => $cookie) {
-            $cookie->queue($this->received[$name]->secret, $this->received[$name]->origin);
+            $cookie->queue($this->received[$name]->secret, $this->received[$name]->issuer);
         }
     }
 

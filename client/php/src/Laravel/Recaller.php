@@ -18,14 +18,14 @@ use Symfony\Component\HttpFoundation\Cookie;
  * The last form is for Laravel 8, whose guard accepts only three segments. It unserializes the value if it can, and
  * ignores what follows. AuthenticateSession does not, and finds the password hash after the second `|`.
  *
- * A linked cookie with a domain has `|origin:<origin>` before `|cloakroom:`, which version 0.6.0 takes for a part of
+ * A linked cookie with a domain has `|issuer:<issuer>` before `|cloakroom:`, which version 0.6.0 takes for a part of
  * the password hash, or drops. See CookieScope.
  */
 final class Recaller
 {
     private const NAME = '/^remember_(.+)_[0-9a-f]{40}$/D';
     private const SECRET = '|cloakroom:';
-    private const ORIGIN = '|origin:';
+    private const ISSUER = '|issuer:';
 
     public readonly string $guard;
     public readonly string $user;
@@ -40,7 +40,7 @@ final class Recaller
         public readonly string $name,
         #[\SensitiveParameter] public readonly string $value,
         #[\SensitiveParameter] public readonly ?string $secret,
-        public readonly string $origin,
+        public readonly string $issuer,
         private readonly ?Cookie $queued,
     ) {
         $this->guard = preg_replace(self::NAME, '$1', $name);
@@ -85,7 +85,7 @@ final class Recaller
 
     public function withToken(#[\SensitiveParameter] string $token): self
     {
-        return new self($this->name, "$this->user|$token|$this->hash", $this->secret, $this->origin, $this->queued);
+        return new self($this->name, "$this->user|$token|$this->hash", $this->secret, $this->issuer, $this->queued);
     }
 
     /** Whether the cookie's end is known. A browser does not tell it, so a received one has the guard's duration. */
@@ -97,7 +97,7 @@ final class Recaller
     /** @param int $end in Unix seconds */
     public function withEnd(int $end): self
     {
-        return new self($this->name, $this->value, $this->secret, $this->origin, $this->cookie()->withExpires($end));
+        return new self($this->name, $this->value, $this->secret, $this->issuer, $this->cookie()->withExpires($end));
     }
 
     public function domain(): ?string
@@ -117,18 +117,18 @@ final class Recaller
         return $this->cookie()->getMaxAge();
     }
 
-    public function queue(#[\SensitiveParameter] ?string $secret, string $origin = ''): void
+    public function queue(#[\SensitiveParameter] ?string $secret, string $issuer = ''): void
     {
-        cookie()->queue($this->cookie()->withValue($this->text($secret, $origin)));
+        cookie()->queue($this->cookie()->withValue($this->text($secret, $issuer)));
     }
 
     /** Returns the cookie's value with this secret. */
-    public function text(#[\SensitiveParameter] ?string $secret, string $origin): string
+    public function text(#[\SensitiveParameter] ?string $secret, string $issuer): string
     {
         if ($secret === null) {
             return $this->value;
         }
-        $link = ($origin === '' ? '' : self::ORIGIN . $origin) . self::SECRET . $secret;
+        $link = ($issuer === '' ? '' : self::ISSUER . $issuer) . self::SECRET . $secret;
         if ((new GuardRecaller('user|token|hash|secret'))->valid()) {
             return $this->value . $link;
         }
@@ -156,10 +156,10 @@ final class Recaller
             return null;
         }
         [$value, $secret] = explode(self::SECRET, $text, 2) + [1 => null];
-        [$value, $origin] = explode(self::ORIGIN, $value, 2) + [1 => ''];
+        [$value, $issuer] = explode(self::ISSUER, $value, 2) + [1 => ''];
         if (preg_match('/^S:\d+:"([^"]*)";/', $value, $escaped)) {
             $value = rawurldecode(strtr($escaped[1], '\\', '%'));
         }
-        return substr_count($value, '|') >= 2 ? new self($name, $value, $secret, $origin, $queued) : null;
+        return substr_count($value, '|') >= 2 ? new self($name, $value, $secret, $issuer, $queued) : null;
     }
 }

@@ -61,7 +61,7 @@ final class CookieLinks
         }
         $handles = fn (): array => $cookie->handles($this->store->site);
         return $this->isForeign[$cookie->mark]
-            ??= $this->scopeOf($cookie)->isForeign($cookie->origin, $this->request->cookies->all(), $handles);
+            ??= $this->scopeOf($cookie)->isForeign($cookie->issuer, $this->request->cookies->all(), $handles);
     }
 
     /**
@@ -116,7 +116,7 @@ final class CookieLinks
         // A cookie whose mark has ended may be an old copy. Its secret may still serve the owner's other firewalls.
         $handles = $cookie->handles($this->store->site);
         if ($handles) {
-            (new Remembered($this->session()))->release($cookie->secret, $cookie->origin);
+            (new Remembered($this->session()))->release($cookie->secret, $cookie->issuer);
         }
     }
 
@@ -249,8 +249,8 @@ final class CookieLinks
         }
         // The mark is not random, so that both requests of a duplicate login compute the same one.
         $mark = $cookie->mark ?: substr(hash('sha256', "$secret $session->id $oldMark"), 0, 32);
-        $origin = $this->scopeOf($cookie)->origin();
-        $linked = new RememberCookie($cookie->cookieName, $cookie->value, $session->user, $mark, $secret, $origin);
+        $issuer = $this->scopeOf($cookie)->issuer();
+        $linked = new RememberCookie($cookie->cookieName, $cookie->value, $session->user, $mark, $secret, $issuer);
         $linked->markSession($session);
         return $linked;
     }

@@ -27,7 +27,7 @@ final class RememberCookie
     /**
      * @param string $value the cookie's value as Symfony has made it
      * @param string $owner the session's user, or empty if the cookie is not linked
-     * @param string $origin see CookieScope
+     * @param string $issuer see CookieScope
      */
     public function __construct(
         public readonly string $cookieName,
@@ -35,13 +35,13 @@ final class RememberCookie
         public readonly string $owner = '',
         public readonly string $mark = '',
         #[\SensitiveParameter] public readonly string $secret = '',
-        public readonly string $origin = '',
+        public readonly string $issuer = '',
     ) {
     }
 
     public function withValue(#[\SensitiveParameter] string $value): self
     {
-        return new self($this->cookieName, $value, $this->owner, $this->mark, $this->secret, $this->origin);
+        return new self($this->cookieName, $value, $this->owner, $this->mark, $this->secret, $this->issuer);
     }
 
     public function isLinked(): bool
@@ -79,7 +79,7 @@ final class RememberCookie
     public function handles(Site $site): array
     {
         $hasMark = fn (Device $each): bool => ($each->meta[$this->metaKey()] ?? '') === $this->digest($each->handle);
-        $namespace = CookieScope::namespaceOf($this->origin, $site);
+        $namespace = CookieScope::namespaceOf($this->issuer, $site);
         try {
             $devices = $site->users($namespace)->devices($this->owner);
         } catch (StoreException $e) {

@@ -227,7 +227,7 @@ final class RememberMe
         }
         $handles = $cookie->handles($this->store->site);
         if (!$handles) {
-            $this->isIgnored = $this->links->scopeOf($cookie)->mayWorkElsewhere($cookie->origin);
+            $this->isIgnored = $this->links->scopeOf($cookie)->mayWorkElsewhere($cookie->issuer);
             throw self::ended();
         }
     }
@@ -272,7 +272,7 @@ final class RememberMe
     {
         $site = $this->store->site;
         if ($cookie->isLinked()) {
-            return CookieScope::namespaceOf($cookie->origin, $site) === $site->namespace;
+            return CookieScope::namespaceOf($cookie->issuer, $site) === $site->namespace;
         }
         return $this->issued === Remembered::EARLIEST && $this->links->scopeOf($cookie)->isWider();
     }

@@ -277,8 +277,8 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
         if ($sent === null) {
             $response->headers->removeCookie($cookie->getName(), $cookie->getPath(), $cookie->getDomain());
         } elseif ($sent->isLinked()) {
-            $origin = $sent->origin === '' ? [] : [$sent->origin];
-            $value = $this->cipher->encrypt($cookie->getValue(), $sent->owner, $sent->mark, $sent->secret, ...$origin);
+            $issuer = $sent->issuer === '' ? [] : [$sent->issuer];
+            $value = $this->cipher->encrypt($cookie->getValue(), $sent->owner, $sent->mark, $sent->secret, ...$issuer);
             $response->headers->setCookie($cookie->withValue($value));
         }
     }

@@ -4,7 +4,8 @@ require "digest"
 
 module Cloakroom
   module Session
-    # The empty session that tells a late page that a password login has replaced its anonymous id.
+    # The tombstone that tells a late page that a password login has replaced its anonymous id. A tombstone is in no
+    # count of sessions, and no cookie can open it.
     #
     # A user double-clicks a login form. The browser drops the first reply, which has the new cookie, and the second
     # request fails its CSRF check. She is shown a new form, whose token needs a session, but she still has the old id.
@@ -17,15 +18,24 @@ module Cloakroom
 
       def store(seconds)
         @client.connection.call("SESSION.PUT", @client.namespace, id, "", "NX", "IDLE", seconds)
-      rescue Redis::BaseError
+        @client.connection.call("SESSION.DESTROY", id, "NS", @client.namespace)
+      rescue Gone, Redis::BaseError
         nil # The login is stored, and must get its cookie.
       end
 
-      def exists? = !@client.connection.call("SESSION.GET", id, "NOTOUCH", "NODATA", "NS", @client.namespace).nil?
+      # This PUT creates nothing, and only a tombstone makes it fail with NOSESSION.
+      def exists?
+        @client.connection.call("SESSION.PUT", @client.namespace, id, "", "XX")
+        false
+      rescue Gone
+        true
+      rescue Redis::BaseError
+        false
+      end
 
       private
 
-      # All packages use this id. No cookie can match it, because valid session ids have no tilde or colon.
+      # All packages use this id.
       def id = "~login:#{Digest::SHA256.hexdigest("#{@client.namespace.to_s.b}\0#{@cookie_id.b}")}"
     end
   end

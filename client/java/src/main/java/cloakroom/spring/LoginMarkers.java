@@ -13,13 +13,11 @@ import org.springframework.dao.DataAccessException;
  * form. Her browser drops the first reply, which has the new id, and the second request fails its
  * CSRF check. The form that she gets next needs a session for its token, or it fails too.
  *
- * <p>So a visitor's login leaves a <em>login marker</em>: an empty anonymous session, whose id is
- * derived from her cookie id. While it lasts, a page with that cookie id may start a session.
+ * <p>So a visitor's login leaves a <em>login marker</em>: a tombstone whose id is derived from her
+ * cookie id. A page with that cookie id may then start a session. A tombstone is in no count of
+ * sessions, and no cookie can open it.
  */
 record LoginMarkers(Commands commands) {
-  /** How a marker's id begins. {@link Records#tokenOf} keeps cookies away from such ids. */
-  static final String PREFIX = "~login:";
-
   /** The values of Sec-Fetch-Dest whose reply the browser shows. */
   private static final Set<String> PAGE_DESTINATIONS = Set.of("document", "frame", "iframe");
 
@@ -29,9 +27,10 @@ record LoginMarkers(Commands commands) {
     if (cookieId == null || requestState.ownsId(cookieId)) {
       return;
     }
+    String marker = idOf(cookieId);
     try {
-      commands.inNamespace(
-          "PUT", idOf(cookieId), "", "NX", "IDLE", BrowserSessions.LATE_FOR.toSeconds());
+      commands.inNamespace("PUT", marker, "", "NX", "IDLE", BrowserSessions.LATE_FOR.toSeconds());
+      commands.onToken("DESTROY", marker);
     } catch (DataAccessException ignored) {
       // The login has succeeded. Without a marker, the rule merely has no exception.
     }
@@ -44,15 +43,17 @@ record LoginMarkers(Commands commands) {
       return false;
     }
     try {
-      return !commands.onToken("GET", idOf(cookieId), "NOTOUCH", "NODATA").isNil();
-    } catch (DataAccessException unknown) {
+      // This PUT creates nothing, and only a tombstone makes it fail with NOSESSION.
+      commands.inNamespace("PUT", idOf(cookieId), "", "XX");
       return false;
+    } catch (DataAccessException error) {
+      return Commands.codeOf(error).equals("NOSESSION");
     }
   }
 
   private String idOf(String cookieId) {
     byte[] hash = Records.sha256(commands.namespace() + "\0" + cookieId);
-    return PREFIX + HexFormat.of().formatHex(hash);
+    return "~login:" + HexFormat.of().formatHex(hash);
   }
 
   /**

@@ -66,10 +66,8 @@ final class Records {
     return Base64.getUrlEncoder().encodeToString(sha256(name)).substring(0, TOKEN_LENGTH_MIN - 1);
   }
 
-  /** Pads an id that is too short, or that would otherwise open a login marker. */
   static String tokenOf(String id) {
-    boolean needsPadding = id.length() < TOKEN_LENGTH_MIN || id.startsWith(LoginMarkers.PREFIX);
-    return needsPadding ? PADDING + id : id;
+    return id.length() < TOKEN_LENGTH_MIN ? PADDING + id : id;
   }
 
   static String idOf(String token) {
