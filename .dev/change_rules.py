@@ -83,7 +83,7 @@ RULES = (
          "stores:go old-programs:go long:for:bench/rows"),
     Rule("a test compares the states of all stores", r"client/.*/[sS]tate\.(js|php|rb)",
          "stores:for:tests/stores/contract"),
-    Rule("the contract's tests read it", r"client/LIMITS\.md tests/stores/contract/README\.md",
+    Rule("the contract's tests read it", r"docs/frameworks/store-rules\.md",
          "stores:for:tests/stores/contract"),
     Rule("the stores are packed and installed",
          r"client/(node|python|php|ruby)/(?!tests?/).* client/pack\.sh package\.json",

@@ -4,8 +4,9 @@
 // listed and ended. Wrap the application in [Manager.Handler], and get a request's [Session] with
 // [From]. Warnings go to log/slog.
 //
-// Comments quote rules by name, such as "saves merge". The repository's docs/store-rules.md states
-// them, and its CONTRIBUTING.md defines terms such as "late request" and "derived id".
+// Comments quote rules by name, such as "saves merge". The repository's
+// docs/frameworks/store-rules.md states them, and its CONTRIBUTING.md defines terms such as "late
+// request" and "derived id".
 package cloakroom
 
 import (

@@ -10,7 +10,7 @@ ID_SEPARATOR = "~"  # Separates the old and the unconfirmed id in the cookie aft
 
 
 class State(enum.Enum):
-    """The session's state as known to the request. docs/store-rules.md defines the states."""
+    """The session's state as known to the request: see docs/frameworks/store-rules.md."""
 
     NEW = "new"  # The session is not stored yet.
     ANONYMOUS = "anonymous"

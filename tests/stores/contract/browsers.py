@@ -138,7 +138,7 @@ class Browsers(StoreCase):
                     self.assertEqual([each.sees("cart") for each in replies], [("ana", "3")] * 2)
                     self.assertEqual(len(self.devices()), 1)
 
-    @not_for(TWO_DEVICES, "php", "laravel", "symfony", "go")  # see docs/store-rules.md
+    @not_for(TWO_DEVICES, "php", "laravel", "symfony", "go")  # see docs/frameworks/store-rules.md
     def test_requests_that_begin_after_a_login_as_another_user_keep_that_login(self) -> None:
         """Such a login ends the cookie's session, so neither of its ids counts as replaced."""
         for state in ["logged_in"] + ["unknown"] * (not self.has(ONE_ID)):

@@ -1,10 +1,10 @@
-"""The permitted differences. docs/store-rules.md names the stores that have each, and why."""
+"""The permitted differences. PAGE names the stores that have each, and the reason."""
 
 import dataclasses
 
 import servers
 
-PAGE = servers.ROOT / "docs" / "store-rules.md"
+PAGE = servers.ROOT / "docs" / "frameworks" / "store-rules.md"
 # The page's names for several stores. Any other name is an application's folder.
 GROUPS = {
     "node": {"express", "fastify", "hono", "next"},

@@ -1,4 +1,4 @@
-"""The rules of docs/store-rules.md that these tests cite, in the order of that page."""
+"""The rules of docs/frameworks/store-rules.md that these tests cite, in the order of that page."""
 
 import enum
 

@@ -1,4 +1,4 @@
-"""The states and events of the rules in docs/store-rules.md."""
+"""The states and events of the rules in docs/frameworks/store-rules.md."""
 
 import dataclasses
 

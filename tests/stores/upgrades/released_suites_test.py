@@ -41,7 +41,15 @@ DIFFERENCES = {
         "twins_test.DjangoTest.test_late_request_gets_a_key_but_no_cookie": PAGE,
         "twins_test.FlaskTest.test_login_after_clear_is_safe_from_twins_and_late_requests": PAGE,
     },
-    "php": {},
+    "php": {
+        "laravel_test.Laravel.test_replaced_id_gets_no_cookie_from_other_middleware": PAGE,
+        "laravel_remember_test.RememberMe."
+        "test_password_login_continues_the_device_and_ends_its_old_cookie":
+            "the browser stays remembered, under a new secret, as Laravel keeps its cookie",
+        **{f"{suite}.test_store_error_neither_ends_nor_unties_the_cookie": FULL
+           for suite in ("laravel_remember_test.RememberMe", "symfony_remember_test.Signature",
+                         "symfony_remember_test.PersistentToken")},
+    },
     "ruby": {"RememberTest#test_server_error_leaves_the_cookie_valid": FULL},
     "go": {
         "TestBearerIDIsOnlyForClientsThatAreNoBrowsers": BEARER,

@@ -11,7 +11,7 @@ from .steps import FORMS, LOGINS, OWNERS, PAST_GRACE, REMEMBERS, REVOCATIONS
 LOGGED_OUT = "the owner is logged out, but not with the usual store"
 LOGIN_ENDED = "somebody has ended the login"
 AT_LIMIT = "the session limit may have refused the login"
-# How the entries of "What no store with one cookie can prevent" in docs/store-rules.md begin.
+# How the entries of "What no store with one cookie can prevent" in the manual begin.
 LIMITS = (
     MISSED_ID := "The browser misses the newest id",
     LATE_SESSION := "A visitor's session arrives last",

@@ -1,4 +1,4 @@
-// A request's view of its stored session. docs/store-rules.md#states defines each state.
+// A request's view of its stored session. docs/frameworks/store-rules.md#states defines each state.
 //
 // Five words describe an id that another request has overtaken:
 //   superseded  A renewal has issued a newer id. This one still works, for its grace period.

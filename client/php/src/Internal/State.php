@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
-/** @internal The states of a request's session. See docs/store-rules.md. */
+/** @internal The states of a request's session. See docs/frameworks/store-rules.md. */
 enum State
 {
     /** The session is not stored yet. */

@@ -41,7 +41,7 @@ module Cloakroom
       # then unconfirmed, and the request fails without a cookie:
       #
       # - If the server has stored the rotation, the browser has lost its session. That is a known limit, which
-      #   docs/store-rules.md lists as "an unknown outcome can lose the session".
+      #   docs/frameworks/store-rules.md lists as "an unknown outcome can lose the session".
       # - If it has not, the browser's old id still works. The exception is a login after +reset_session+, because
       #   that call has already invalidated the old id.
       #

@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # The states of a request's session. docs/store-rules.md#states defines them for all packages.
+    # The states of a request's session. docs/frameworks/store-rules.md#states defines them for all packages.
     module State
       NEW = :new               # The session is not stored yet.
       ANONYMOUS = :anonymous

@@ -247,7 +247,8 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
    * <p>If that reply is lost too, the session is lost: the browser keeps the old id, which the
    * server has replaced. The user must log in again, and her earlier data are gone. So this store
    * falls short of the rule "a lost reply logs nobody out", which would take a cookie with both
-   * ids. docs/store-rules.md lists this limit as "an unknown outcome can lose the session".
+   * ids. docs/frameworks/store-rules.md lists this limit as "an unknown outcome can lose the
+   * session".
    */
   private void handleFailure(DataAccessException error) {
     String code = Commands.codeOf(error);
