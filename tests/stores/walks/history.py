@@ -115,6 +115,9 @@ def find_duplicates(history: History) -> None:
             last, changed = None, changed if int(event.step[1]) <= PAST_GRACE else now
         elif event.name in REVOCATIONS:
             last, changed = None, now
+        elif event.name == "start" and event.request.browser == "thief":
+            if event.request.remember_cookie:  # He may resume the device before his gate.
+                last, changed = None, now
         elif event.name == "finish":
             request, cookie = event.request, event.request.session
             if (last and last.has_valid_id and last.is_logged_in and cookie and request.reached_gate

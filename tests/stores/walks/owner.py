@@ -56,6 +56,9 @@ class Excuses:
                 is_quiet = True
                 self.excuse([each for each in self.owners.values()
                              if each.cookie_id < each.newest_id], MISSED_ID)
+            elif event.name == "rehash" and not is_quiet:
+                # Whether a session gets the old or the new hash then depends on chance.
+                self.excuse(list(self.owners.values()), LOGIN_ENDED)
             elif event.step:
                 self.note(*event.step)
 
