@@ -73,9 +73,23 @@ class RememberOwnerTest < Minitest::Test
     end
   end
 
+  def test_logout_that_needs_a_user_needs_no_memory
+    copy = @laptop.copy(COOKIE)
+    advance(3600)
+    without_memory { @laptop.run { authenticate_user! && sign_out && flash[:notice] = "bye" } }
+    assert_equal [[], false, false], [handles, @laptop.in?, copy.in?]
+  end
+
+  def test_login_without_memory_leaves_the_visitors_data
+    visitor = device.tap { |browser| browser.run { session[:cart] = 1 } }
+    visitor.cookies[COOKIE] = @laptop.cookies[COOKIE]
+    without_memory { assert_predicate visitor, :in? }
+    assert_equal([true, 1], visitor.run { [user_signed_in?, session[:cart]] })
+  end
+
   def test_cookies_wait_while_memory_is_full
     browsers = [@laptop.log_in(@admin).restart, remembered_elsewhere]
-    without_memory { assert_equal([false, false], browsers.map { |each| each.run { signed_in? || admin_signed_in? } }) }
+    without_memory { assert_equal([true, false], browsers.map { |each| each.run { signed_in? || admin_signed_in? } }) }
     assert_equal [true, true, true], [*browsers.map(&:in?), @laptop.run { admin_signed_in? }]
   end
 
@@ -152,10 +166,25 @@ class RememberOwnerTest < Minitest::Test
   def test_request_from_before_ending_other_devices_leaves_the_new_cookie
     late = @laptop.copy("sid", COOKIE)
     @laptop.run(&END_OTHERS)
-    assert_predicate late, :in?
-    refute_includes late.response.headers["Set-Cookie"].to_s, COOKIE
-    late.run(&END_OTHERS)
-    assert_equal [true, false], [late.restart.in?, @laptop.restart.in?]
+    assert_equal [true, true], [late.in?, @laptop.copy(COOKIE).in?]
+  end
+
+  def test_running_session_gets_the_cookie_of_a_lost_reply
+    copy = @laptop.copy(COOKIE)
+    @laptop.copy("sid", COOKIE).run(&END_OTHERS)
+    assert_equal [false, true], [copy.in?, @laptop.in?]
+    assert_equal [false, true, 1], [copy.in?, @laptop.restart.in?, handles.size]
+  end
+
+  def test_late_tab_with_only_the_earlier_cookie_leaves_the_new_one
+    user = @user
+    [END_OTHERS, proc { sign_in(user) }].each do |step|
+      tab = @laptop.restart.copy(COOKIE)
+      @laptop.run(&step)
+      refute_predicate tab, :in?
+      assert_empty tab.response.headers["Set-Cookie"].to_s.scan(COOKIE)
+    end
+    assert_predicate @laptop.restart, :in?
   end
 
   def test_password_change_ends_the_copies_of_a_cookie_that_devise_keeps

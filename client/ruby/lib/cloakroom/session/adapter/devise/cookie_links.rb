@@ -135,7 +135,8 @@ module Cloakroom
       # request still has the old one. If its response deleted that, the browser would lose the new one.
       def may_have_newer_cookie?(cookie)
         return true if core.cookie_was_replaced? || core.record.superseded?
-        return false if @cause || cookie.link.nil? || core.link_id.nil?
+        return false if @cause || cookie.link.nil?
+        return @devices.relinked?(cookie.link) if core.link_id.nil?
 
         cookie.link_id != core.link_id
       end
@@ -232,11 +233,14 @@ module Cloakroom
         return false if cookie.link.nil? || linked_to_this_browser?(cookie)
         # The application calls +reset_session+, which ends the cookie's device, and then logs the same user in.
         return false if credential_login? && was_live?(cookie)
-        # "Log out other devices" is sent twice, and the first request has already replaced this cookie's link.
-        return false if @cause == :revocation && core.link_id == link_ids.after(cookie.link_id)
+        return false if missed_new_link?(cookie)
 
         @devices.find(cookie.link).nil?
       end
+
+      # A form that ends the other devices is sent twice, and the browser drops the reply with the new link. Only a
+      # request under the same session id gets that link again, so a copy of the cookie alone does not.
+      def missed_new_link?(cookie) = core.link_id == link_ids.after(cookie.link_id) && cookie.valid?
 
       # Another user's login in the cookie's scope ends the cookie, and so does a password change.
       def survives_login?(cookie)

@@ -72,9 +72,24 @@ module Cloakroom
         # Without a record, the device has ended since RememberMe#accept_cookie? found it.
         return authenticate_without_session(accepted) unless record
 
-        store_data(record)
+        is_stored = try_store_data(record)
+        return authenticate_without_session(accepted) unless is_stored
+
         continue_in(record)
         @links.record_own_link(accepted.cookie.link_id)
+      end
+
+      # Stores the data of a resumed device. If the server is full, the request must still have its user, or a logout
+      # behind +authenticate_user!+ would never run.
+      def try_store_data(record)
+        store_data(record)
+        true
+      rescue Redis::CommandError => e
+        raise unless Connection.refusal?(e)
+
+        @state.browser.warn("a login by a remember cookie lasts for one request: #{e.message}")
+        @links.record_left_anonymous
+        false
       end
 
       def begin_device(accepted)

@@ -38,6 +38,15 @@ module Cloakroom
         namespace_of(link) == @client.namespace.to_s ? Device.new(user, handle) : Device.new
       end
 
+      # Whether the device of an ended link still exists, and has another link. A secret begins with its device's handle.
+      def relinked?(link)
+        return false unless link.secret
+
+        @client.meta_by_handle(link.owner).any? do |handle, meta|
+          link.secret.start_with?(handle) && LinkMeta.link_id(meta[LinkMeta::KEY])
+        end
+      end
+
       # Ends the link's secret, and with it a device whose session has timed out.
       def end_secret(link)
         secrets_of(link).end_secret(link.secret) if link.secret
