@@ -120,7 +120,9 @@ class Cases:
                 browser = self.remembered()
                 thief = restarted(browser)
                 end(browser)
-                self.assertEqual((thief.user, thief.other_cookies[COOKIE]), (None, ""))
+                self.assertIsNone(thief.user)
+                self.assertEqual(thief.other_cookies[COOKIE] != "", name.startswith("login"),
+                                 "only a cookie that may have a successor is not deleted")
 
     def test_logout_ends_a_device_that_was_resumed_meanwhile(self) -> None:
         browser = self.remembered()
@@ -207,14 +209,16 @@ class Cases:
 
     def test_error_of_the_store_is_no_dead_cookie(self) -> None:
         for error, status in (b"ERR", 500), (b"OOM", 200), (b"QUOTA", 200):
+            linked = restarted(self.remembered())
             for browser, command in ((restarted(self.remembered()), b"SESSION.RESUME"),
-                                     (restarted(self.remembered()), b"SESSION.SAVE"),
+                                     (linked, b"SESSION.SAVE"),
                                      (self.unlinked(), b"SESSION.SAVE"),
                                      (self.unlinked(), b"SESSION.REMEMBER")):
                 with self.app.tap.calling({command: b"-%s no room\r\n" % error}.get):
                     answer = browser.receive(browser.send("/me"))
                 self.assertEqual(answer[0], status, (error, command))
-                self.assertNotIn(self.name.encode(), answer[1])
+                is_resumed = status == 200 and browser is linked
+                self.assertEqual(self.name.encode() in answer[1], is_resumed, (error, command))
                 self.assertEqual(browser.user, self.name)
 
     def test_quota_that_refuses_only_the_security_context_leaves_a_visitor(self) -> None:
@@ -236,17 +240,45 @@ class Cases:
             phone.get("/logout")
             self.assertEqual(laptop.user, self.name)
 
-    def test_full_memory_leaves_a_visitor_and_allows_a_logout(self) -> None:
+    def test_full_memory_keeps_the_cookie_and_allows_a_logout(self) -> None:
         waiting, leaving = restarted(self.remembered()), restarted(self.remembered())
         running, ending_others = self.remembered(), self.remembered()
         copy = restarted(ending_others)
         with self.full_memory():
-            self.assertIsNone(waiting.user)
+            self.assertEqual((waiting.user, waiting.got_cookie), (self.name, False))
             self.assertEqual([each.status("/sign-out") for each in (leaving, running)], [302] * 2)
         self.assertEqual(len(self.handles()), 2)
         with self.full_memory():
             ending_others.get("/end-others")
         self.assertEqual((copy.user, ending_others.user), (None, self.name))
+
+    def test_page_that_needs_a_user_can_log_out_at_full_memory(self) -> None:
+        for app in self.app, self.variant("immediate+migrating"):
+            browser, visitor = restarted(self.remembered(app)), self.anonymous()
+            visitor.other_cookies = dict(browser.other_cookies)
+            with self.full_memory():
+                self.assertEqual(visitor.user, self.name)
+                browser.other_cookies = dict(visitor.other_cookies)
+                browser.get("/guarded-logout")
+            self.assertEqual((self.handles(), browser.user), ([], None))
+            self.assertEqual(visitor.sees("cart"), (None, "3"))
+
+    def test_late_tab_leaves_the_new_cookie(self) -> None:
+        for act in lambda it: it.get("/end-others"), lambda it: sign_in(it, self.name):
+            browser = restarted(self.remembered())
+            tab = browser.copy()
+            act(browser)
+            self.assertIsNone(tab.user)
+            self.assertNotIn("Set-Cookie", dict(tab.headers))
+            self.assertEqual(restarted(browser).user, self.name)
+
+    def test_running_session_gets_the_cookie_of_a_lost_reply(self) -> None:
+        browser = self.remembered()
+        lost, thief = browser.copy(), restarted(browser)
+        lost.get("/end-others")
+        self.assertEqual((thief.user, browser.user), (None, self.name))
+        self.assertEqual(browser.other_cookies, lost.other_cookies)
+        self.assertEqual((thief.user, restarted(browser).user), (None, self.name))
 
     def test_browser_stays_remembered_until_the_same_date_but_its_copies_end(self) -> None:
         migrating = self.variant("immediate+migrating")
@@ -454,6 +486,21 @@ class Persistent(Cases, ShopCase):
         self.assertIsNone(forged.copy().user)
         forged.status("/sign-out")
         self.assertEqual(browser.user, self.name)
+
+    def test_detected_theft_ends_the_thiefs_session(self) -> None:
+        owner = self.remembered()
+        thief = restarted(owner)
+        self.assertEqual(thief.user, self.name)
+        Browser(self.app).get("/age-token", series=tokens_of(thief)[0])
+        owner.status("/me")
+        self.assertEqual((thief.user, self.handles()), (None, []))
+
+    def test_tab_that_spring_takes_for_a_thief_leaves_the_session(self) -> None:
+        first = restarted(self.remembered())
+        second = first.copy()
+        self.assertEqual(first.user, self.name)
+        second.status("/me")
+        self.assertEqual(first.user, self.name)
 
     def test_secret_cannot_be_removed(self) -> None:
         series, token = tokens_of(self.remembered())

@@ -6,7 +6,7 @@ import json
 from apps import NAMESPACE, Browser
 from cases import named
 from on_disk import wait_for
-from shop import ShopCase, calls, id_of, sign_in, with_id
+from shop import ShopCase, calls, id_of, send_login_form, sign_in, with_id
 
 FAILED = "/sign-in?error"
 
@@ -112,6 +112,15 @@ class Security(ShopCase):
         with self.app.tap.calling(send_first):
             sign_in(second, self.name)
         self.assertEqual((first.user, second.user), (self.name, self.name))
+
+    def test_second_click_that_fails_the_csrf_check_leaves_the_logins_cookie(self) -> None:
+        first = self.anonymous(self.other_app("lettuce+csrf"))
+        second = first.copy()
+        sign_in(first, self.name)
+        status, _ = send_login_form(second, self.name, "&_csrf=earlier", "secret")
+        self.assertEqual((status, second.got_cookie), (403, False))
+        second.get("/set", key="cart", value="4")
+        self.assertEqual(second.sees("cart"), (None, "4"), "the next page starts a session")
 
     def test_login_that_is_dropped_with_its_session_is_logged(self) -> None:
         browser, logged = self.login(), len(self.app.log())

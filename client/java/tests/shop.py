@@ -46,14 +46,18 @@ def ends_of(app: App, session_id: str) -> list[list[str]]:
                              if each[0] != "SessionCreatedEvent"])
 
 
-def sign_in(browser: Browser, user: str, more: str = "", password: str = "secret") -> str:
-    """Sends Spring Security's login form, and returns the path to which it redirects."""
+def send_login_form(browser: Browser, user: str, more: str, password: str) -> tuple[int, bytes]:
     connection = http.client.HTTPConnection("127.0.0.1", browser.app.port, timeout=PATIENCE)
     connection.request(
         "POST", "/sign-in", f"username={urllib.parse.quote(user)}&password={password}{more}",
         {"Content-Type": "application/x-www-form-urlencoded",
          "Cookie": "; ".join(filter(None, (browser.cookie, *browser.other_cookies.values())))})
-    status, body = browser.receive(connection)
+    return browser.receive(connection)
+
+
+def sign_in(browser: Browser, user: str, more: str = "", password: str = "secret") -> str:
+    """Sends Spring Security's login form, and returns the path to which it redirects."""
+    status, body = send_login_form(browser, user, more, password)
     assert status == 302, (status, body, browser.app.log()[-3000:])
     return re.sub(r"^http://[^/]+", "", dict(browser.headers)["Location"])
 

@@ -132,6 +132,11 @@ class Pages {
     return Map.of();
   }
 
+  @GetMapping("/guarded-logout")
+  Object guardedLogout(HttpServletRequest request, Principal user) {
+    return user == null ? Map.of() : logout(request);
+  }
+
   @GetMapping("/leave")
   Object leave(HttpServletRequest request) {
     request.getSession().removeAttribute(SPRING_SECURITY_CONTEXT_KEY);

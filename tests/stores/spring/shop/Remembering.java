@@ -57,6 +57,12 @@ class Remembering {
       PASSWORDS.put(user, password);
       return Map.of();
     }
+
+    @GetMapping("/age-token")
+    Object ageToken(String series) {
+      TOKENS.getTokenForSeries(series).getDate().setTime(System.currentTimeMillis() - 60_000);
+      return Map.of();
+    }
   }
 
   @Bean

@@ -58,7 +58,13 @@ class Shop {
   SecurityFilterChain security(HttpSecurity http, Environment settings,
       ObjectProvider<FindByIndexNameSessionRepository<? extends Session>> repository,
       ObjectProvider<RememberMeServices> services) throws Exception {
-    http.csrf(csrf -> csrf.disable()).logout(logout -> logout.logoutUrl("/sign-out"))
+    if (settings.containsProperty("shop.csrf")) {
+      http.csrf(csrf -> csrf.requireCsrfProtectionMatcher(
+          request -> request.getParameter("_csrf") != null));
+    } else {
+      http.csrf(csrf -> csrf.disable());
+    }
+    http.logout(logout -> logout.logoutUrl("/sign-out"))
         .formLogin(form -> form.loginPage("/sign-in"))
         .rememberMe(cookie -> cookie.key(Remembering.KEY));
     http.rememberMe(cookie -> services.ifAvailable(cookie::rememberMeServices));

@@ -85,6 +85,11 @@ abstract sealed class CookieFormat permits SignedCookies, PersistentCookies {
     return true;
   }
 
+  /** Whether another browser has evidently logged in with a copy of the cookie. */
+  boolean wasUsedElsewhere(RememberCookie cookie) {
+    return false;
+  }
+
   /** Invalidates a cookie that Spring has just issued for a login that is refused. */
   void withdraw(RememberCookie cookie) {}
 

@@ -1,6 +1,7 @@
 package cloakroom.spring;
 
 import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
 import java.util.HexFormat;
 import java.util.Locale;
 import java.util.Objects;
@@ -39,7 +40,8 @@ record LoginMarkers(Commands commands) {
   /** Whether a late request may start a session after all. */
   boolean allowsNewSession(RequestState requestState) {
     String cookieId = requestState.replacedCookieId;
-    if (cookieId == null || isBackgroundRequest(requestState.request())) {
+    if (cookieId == null || isBackgroundRequest(requestState.request())
+        || isRefusedForm(requestState)) {
       return false;
     }
     try {
@@ -49,6 +51,21 @@ record LoginMarkers(Commands commands) {
     } catch (DataAccessException error) {
       return Commands.codeOf(error).equals("NOSESSION");
     }
+  }
+
+  /**
+   * Whether a filter, such as Spring's CSRF check, has refused a form without showing another one.
+   * If the browser takes both replies of a double click, this one's cookie would replace the
+   * login's. Spring saves the session just before {@code sendError} sets the status, so a reply
+   * without content counts too.
+   */
+  private static boolean isRefusedForm(RequestState requestState) {
+    if (!requestState.isInFilters || requestState.request().getMethod().equals("GET")) {
+      return false;
+    }
+    HttpServletResponse response = requestState.response();
+    return response.getStatus() >= HttpServletResponse.SC_BAD_REQUEST
+        || response.getContentType() == null;
   }
 
   private String idOf(String cookieId) {

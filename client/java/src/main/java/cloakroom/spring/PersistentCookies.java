@@ -95,6 +95,20 @@ final class PersistentCookies extends CookieFormat {
     return validity() - (System.currentTimeMillis() - row.getDate().getTime()) / 1000;
   }
 
+  /**
+   * Spring replaces the token at each use. If it has only just done so, this may be the second tab
+   * of a browser that restores several at once, which must not log the first one out.
+   */
+  @Override
+  boolean wasUsedElsewhere(RememberCookie cookie) {
+    PersistentRememberMeToken row = repository.getTokenForSeries(cookie.tokens()[SERIES]);
+    if (row == null || isEqual(row.getTokenValue(), cookie.tokens()[TOKEN])) {
+      return false;
+    }
+    long usedAgoMs = System.currentTimeMillis() - row.getDate().getTime();
+    return usedAgoMs >= BrowserSessions.LATE_FOR.toMillis();
+  }
+
   /** Returns as much of the random part as a linked token has room for. */
   private static String stableRandomPartOf(String token) {
     String random = randomPartOf(token);

@@ -69,7 +69,7 @@ final class RememberMe implements RememberMeServices {
     }
     RememberCookie cookie = format.read(request);
     if (cookie == null) {
-      return verify(request, response); // Spring deletes a malformed or unknown cookie.
+      return verify(request, response, null); // Spring deletes a malformed or unknown cookie.
     }
     request.getSession(false); // This finds out whether the request is late.
     RememberedLogin login;
@@ -83,13 +83,13 @@ final class RememberMe implements RememberMeServices {
       return null;
     }
     if (login == null) {
-      refuseCookie(request, response);
+      refuseCookie(request, response, cookie);
       return null;
     }
     requestState.rememberedLogin = login;
     Authentication verified;
     try {
-      verified = verify(request, response);
+      verified = verify(request, response, cookie);
     } finally {
       login.close(); // It stays closed if Spring has rejected the cookie.
     }
@@ -103,11 +103,18 @@ final class RememberMe implements RememberMeServices {
    * Lets Spring verify the cookie. It deletes one that it rejects. Any other exception, as in an
    * outage of the users' database, is no rejection, and leaves both the cookie and its device.
    */
-  private Authentication verify(HttpServletRequest request, HttpServletResponse response) {
+  private Authentication verify(
+      HttpServletRequest request, HttpServletResponse response, RememberCookie cookie) {
+    // This must come first, because Spring deletes the user's tokens when it detects a theft.
+    boolean isStolen = cookie != null && cookie.isLinked() && format.wasUsedElsewhere(cookie);
     Authentication verified;
     try {
       verified = services().autoLogin(request, response);
     } catch (CookieTheftException theft) {
+      if (isStolen) {
+        // Whoever has used the cookie first has the device's session.
+        backend.rememberedDevices().endDevice(cookie.secret());
+      }
       linker.unlinkCookie(request);
       throw theft;
     }
@@ -172,14 +179,16 @@ final class RememberMe implements RememberMeServices {
   /**
    * Deletes the cookie of an ended device, unless the browser may still need it. If the request is
    * late, a login in another tab may have ended that device, and have set a new remember cookie.
-   * And a cookie with a domain may be linked to a device in another host's namespace.
+   * A tab without a session's cookie can be late too. And a cookie with a domain may be linked to a
+   * device in another host's namespace.
    */
-  private void refuseCookie(HttpServletRequest request, HttpServletResponse response) {
+  private void refuseCookie(
+      HttpServletRequest request, HttpServletResponse response, RememberCookie cookie) {
     if (RequestState.current().cookieWasReplaced()) {
       return;
     }
     linker.unlinkCookie(request); // The secret is alive if only the application's key has changed.
-    if (!hosts.hasDomain()) {
+    if (!hosts.hasDomain() && !backend.rememberedDevices().mayHaveSuccessor(cookie)) {
       format.cancel(request, response);
     }
   }

@@ -119,6 +119,18 @@ final class RememberedDevices {
   }
 
   /**
+   * Whether the browser may have got a newer cookie than this one, whose secret has ended. Either
+   * its device has another secret, or a login has just replaced that device with a remembered one.
+   */
+  boolean mayHaveSuccessor(RememberCookie cookie) {
+    long recentMs = System.currentTimeMillis() - BrowserSessions.LATE_FOR.toMillis();
+    return records.listByHandle(Records.userOf(cookie.username())).values().stream()
+        .filter(device -> device.containsKey("remembered"))
+        .anyMatch(device -> isSecretOf(cookie.secret(), device.get("handle").text())
+            || device.get("auth_at").number() > recentMs);
+  }
+
+  /**
    * Gives the device an empty session, and returns it, or null if the device has ended. The server
    * may choose another id, such as the one that an earlier tab has got.
    */
@@ -247,6 +259,7 @@ final class RememberedDevices {
     }
     boolean isReplaced = relinkKeptCookies(requestState);
     if (isReplaced) {
+      markRelinked(requestState.ownSession.stored());
       return;
     }
     try {
@@ -257,6 +270,34 @@ final class RememberedDevices {
       }
       endSecretsOfCookies(requestState);
     }
+  }
+
+  private void markRelinked(Stored own) {
+    byte[] now = Stored.digits(System.currentTimeMillis());
+    try {
+      records.save(own.id(), "IFHANDLE", own.handle(),
+          Records.changing(Map.of(Stored.RELINKED, now)));
+    } catch (DataAccessException ignored) {
+      // The response has the new cookie. Without the mark, only a lost response is not made up for.
+    }
+  }
+
+  /**
+   * A user double-clicks a form that changes her password and ends her other devices. Her browser
+   * drops the reply with the new cookie, and the second request fails its password check. For a few
+   * seconds, her session's requests still get that cookie. A copy without the session does not.
+   */
+  void keepCookiesAfterLostReply(RequestState requestState) {
+    Stored own = requestState.ownSession.stored();
+    long relinkedAgoMs = System.currentTimeMillis() - own.number(Stored.RELINKED, 0);
+    if (relinkedAgoMs >= BrowserSessions.LATE_FOR.toMillis()) {
+      return;
+    }
+    keep(requestState, cookie -> {
+      boolean isReplaced = cookie.isLinked() && requestState.ownsSecret(cookie.secret())
+          && find(cookie.secret()) == null;
+      return isReplaced ? secondsLeft(new ListedId(own.user(), own.handle())) : 0;
+    });
   }
 
   private void endSecretsOfCookies(RequestState requestState) {

@@ -141,12 +141,13 @@ final class RememberedLogin {
 
   /**
    * Takes over the cookie that Spring issues while it verifies a persistent one. The new cookie
-   * keeps the old one's secret. It also keeps the old issue time until the login is stored, or a
-   * cookie from before a "log out everywhere" could be exchanged for one from after it.
+   * keeps the old one's secret. An unlinked one keeps the old issue time until the login is stored,
+   * or a cookie from before a "log out everywhere" could be exchanged for one from after it.
    */
   void replaceCookie(Cookie outgoing, RememberCookie issued) {
     assert isBeingVerified() : "later cookies are linked to the stored login";
-    RememberCookie successor = issued.withSecret(cookie.secret()).issuedAt(cookie.issuedMs());
+    RememberCookie successor =
+        isLinked() ? issued.withSecret(cookie.secret()) : issued.issuedAt(cookie.issuedMs());
     cookie = context.format().rewrite(outgoing, successor);
     hasNewCookie = true;
   }
@@ -303,7 +304,8 @@ final class RememberedLogin {
 
   /**
    * Adds the stored attributes of the request's session, such as a cart, to the opened one. Returns
-   * the result, or null if the opened session has ended meanwhile.
+   * the result, or null if the opened session has ended meanwhile. It also returns null if a resumed
+   * device has no room: the request is then logged in for itself, so that it can still log out.
    */
   private Stored copyAttributes(CloakroomSession session, Stored opened) {
     Map<String, byte[]> added = new HashMap<>(session.stored().fields());
@@ -317,10 +319,16 @@ final class RememberedLogin {
           backend.records().save(opened.id(), "IFHANDLE", opened.handle(), Records.changing(added));
       return handle == null ? null : opened.withChanges(added);
     } catch (DataAccessException error) {
-      if (!isLinked() && RememberedDevices.isFull(error)) {
-        backend.records().destroy(opened.id()); // Or each page would leave another device behind.
+      if (!RememberedDevices.isFull(error)) {
+        throw error;
       }
-      throw error;
+      if (!isLinked()) {
+        backend.records().destroy(opened.id()); // Or each page would leave another device behind.
+        throw error;
+      }
+      RememberMe.LOG.warn("A \"remember me\" login lasts for one request, whose changes are "
+          + "dropped: " + Commands.messageOf(error));
+      return null;
     }
   }
 

@@ -82,6 +82,7 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
       // may have got from another request's renewal or login.
       session.discardNewId();
     } else if (timing == Timing.REGULAR && session.isOwn()) {
+      backend.rememberedDevices().keepCookiesAfterLostReply(session.requestState());
       backend.rememberedDevices().relinkKeptCookies(session.requestState());
     }
   }

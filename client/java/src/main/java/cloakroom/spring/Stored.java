@@ -34,13 +34,16 @@ record Stored(
   /** The value of {@link #PENDING} for a logout, which can wait for any time. */
   static final long NO_DEADLINE = Long.MAX_VALUE;
 
+  /** The field with the time when "log out other devices" replaced the secret, in milliseconds. */
+  static final String RELINKED = ".relinked";
+
   // The private fields that {@link ExpiredSessions} uses.
   static final String DIGEST = ".digest";
   static final String LOST_USER = ".lost-user";
   static final String LOST_CONTEXT = ".lost-context";
 
   static final Set<String> PRIVATE_FIELDS =
-      Set.of(CREATED, INTERVAL, PENDING, DIGEST, LOST_USER, LOST_CONTEXT);
+      Set.of(CREATED, INTERVAL, PENDING, RELINKED, DIGEST, LOST_USER, LOST_CONTEXT);
 
   static Stored unsaved(String id, Map<String, byte[]> fields) {
     return new Stored(id, null, "", 0, Instant.now(), fields);
