@@ -214,6 +214,7 @@ class RememberMe(RememberCase):
 
 class FrameworkDecides(RememberCase):
     WEEK = "Auth::guard()->setRememberDuration(7 * 1440);"
+    CHANGE = "Auth::user()->password = 'new';"
 
     def days(self, browser: Browser) -> int:
         """Returns the lifetime of the remember cookie that the last response has set."""
@@ -222,7 +223,8 @@ class FrameworkDecides(RememberCase):
         return round(int(seconds) / DAY)
 
     def test_new_secret_keeps_the_cookies_end_and_locks_out_its_copies(self) -> None:
-        for code in ("Auth::login(Auth::user());", self.LOGIN, "Auth::user()->password = 'new';",
+        attempt = "Auth::user(); Auth::attempt(['id' => 'ana', 'check' => fn () => true]);"
+        for code in (attempt, self.LOGIN, self.CHANGE, self.CHANGE + "Auth::login(Auth::user());",
                      "Auth::user(); session()->endOtherDevices();"):
             for has_session in (True, False):
                 self.setUp()
@@ -233,6 +235,45 @@ class FrameworkDecides(RememberCase):
                 self.assertAlmostEqual(self.listed()["remembered"], until, delta=2000)
                 self.assertEqual([self.remembered(stolen), self.page(WHO, browser),
                                   self.remembered(browser)], [None, "ana", "ana"], code)
+
+    def test_late_tab_with_the_replaced_secret_sets_no_cookie(self) -> None:
+        for code in ("Auth::id(); session()->endOtherDevices();", self.CHANGE, self.LOGIN):
+            self.setUp()
+            self.page(self.REMEMBER)
+            tab = restarted(self.browser)
+            self.page(code, tab.copy())
+            self.assertIsNone(self.page("csrf_token();" + WHO, tab))
+            self.assertNotIn("Set-Cookie", dict(tab.headers), code)
+
+    def test_running_session_gets_the_secret_of_a_dropped_reply(self) -> None:
+        for code in (self.CHANGE, "Auth::id(); session()->endOtherDevices();"):
+            self.setUp()
+            self.page(self.WEEK + self.REMEMBER)
+            stolen = self.browser.copy()
+            self.page(code, first := self.browser.copy())
+            self.page(WHO)
+            self.assertEqual(self.days(self.browser), 7)
+            self.assertEqual([self.remembered(each) for each in (stolen, first, self.browser)],
+                             [None, "ana", "ana"], code)
+
+    def test_late_tab_does_not_restore_a_cookie_with_the_old_password_hash(self) -> None:
+        self.page(self.REMEMBER)
+        self.page(self.CHANGE + """(fn () => $this->queueRecallerCookie($this->user))
+            ->call(Auth::guard());""", self.browser.copy())
+        self.page(WHO)
+        self.assertNotIn("remember_", str(self.browser.headers))
+
+    def test_logging_the_current_user_in_again_keeps_the_secret(self) -> None:
+        self.page(self.REMEMBER)
+        self.page("Auth::login(Auth::user());", self.browser.copy())
+        self.assertEqual((self.remembered(self.browser), len(self.handles())), ("ana", 1))
+
+    def test_password_change_at_another_guard_locks_out_copies(self) -> None:
+        self.page(self.REMEMBER + ADMIN)
+        stolen = self.browser.copy()
+        self.page("auth('admin')->user()->password = 'new';")
+        self.assertEqual([self.page(BOTH, restarted(each)) for each in (stolen, self.browser)],
+                         [[None, None], ["chief", "ana"]])
 
     def test_ending_other_devices_ends_a_cookie_that_the_browser_has_lost(self) -> None:
         self.page(self.REMEMBER)
@@ -295,19 +336,22 @@ class FrameworkDecides(RememberCase):
             self.page("cookie()->queue(cookie()->forget(Auth::getRecallerName()));")
 
     def test_automatic_login_over_a_limit_leaves_a_visitor_and_the_cookie(self) -> None:
-        self.page(self.REMEMBER)
-        for error, browser in (("OOM", restarted(self.browser)), ("QUOTA", self.untied()),
+        for error, browser in (("OOM", self.untied()), ("QUOTA", self.untied()),
                                ("SESSLIMIT", self.untied())):
             with refusing(self.app, f"{error} no room", "SET", "PUT"):
                 self.assertIsNone(self.page("csrf_token();" + WHO, browser), error)
             self.assertEqual(self.page(WHO, browser), "ana")
 
     def test_logout_by_the_cookie_alone_works_when_memory_is_full(self) -> None:
-        self.page(self.REMEMBER)
-        self.place.call("CONFIG", "SET", "maxmemory", 1)
         self.addCleanup(self.place.call, "CONFIG", "SET", "maxmemory", 0)
-        self.page("Auth::logout(); session()->invalidate(); csrf_token();", restarted(self.browser))
-        self.assertEqual(self.handles(), [])
+        for code in ("session()->invalidate(); csrf_token();", "session(['notice' => 'bye']);"):
+            self.page(self.REMEMBER, browser := Browser(self.app))
+            self.place.call("CONFIG", "SET", "maxmemory", 1)
+            self.assertEqual(self.page("csrf_token();" + WHO, browser := restarted(browser)), "ana")
+            self.assertNotIn("Set-Cookie", dict(browser.headers))
+            self.page("Auth::authenticate(); Auth::logout();" + code, browser)
+            self.assertEqual(self.handles(), [])
+            self.place.call("CONFIG", "SET", "maxmemory", 0)
 
 
 class SharedHosts(RememberCase):

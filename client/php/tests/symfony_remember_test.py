@@ -153,6 +153,26 @@ class Signature(SymfonyCase):
         self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, self.listed()["handle"])
         self.assertEqual((browser.get("/staff/me")["user"], browser.user), (None, None))
 
+    def test_login_that_takes_over_the_session_keeps_the_other_firewalls_cookie(self) -> None:
+        for box, user in (({"_remember_me": 1}, "ana"), ({}, None)):
+            self.setUp()
+            (browser := Browser(self.app)).get("/staff/login", user="root", _remember_me=1)
+            stolen = restarted(browser)
+            browser.get("/login", user="ana", **box)
+            browser = restarted(browser)
+            self.assertEqual((browser.user, browser.get("/staff/me")["user"]), (user, "root"))
+            self.assertIsNone(stolen.get("/staff/me")["user"])
+
+    def test_refused_copy_deletes_nothing_of_its_owner(self) -> None:
+        for app, has_session in ((self.app, True), (self.app, False), (self.usual, False)):
+            self.setUp()
+            browser = self.remembered(app)
+            browser = browser if has_session else restarted(browser)
+            stolen = restarted(browser)
+            browser.get("/end-others")
+            self.assertEqual((stolen.user, dict(stolen.headers).get("Set-Cookie")), (None, None))
+            self.assertEqual(restarted(browser).user, "ana")
+
     def test_cookie_works_if_the_sessions_user_is_not_symfonys(self) -> None:
         with self.start("move", {"USER_ID": "7"}) as app:
             browser = Browser(app)
@@ -233,6 +253,21 @@ class FrameworkDecides(SymfonyCase):
             self.assertEqual((stolen.user, browser.user, restarted(browser).user),
                              (None, "ana", "ana"), (path, has_session))
 
+    def test_late_tab_with_the_replaced_secret_sets_no_cookie(self) -> None:
+        for path in ("/end-others", "/login"):
+            tab = restarted(self.remembered())
+            tab.copy().get(path, user="ana", password="pw", _remember_me=1)
+            tab.get("/set", key="cart", value="3")
+            self.assertNotIn("Set-Cookie", dict(tab.headers), path)
+
+    def test_running_session_gets_the_secret_of_a_dropped_reply(self) -> None:
+        browser = self.remembered()
+        stolen = restarted(browser)
+        self.calls(first := browser.copy(), ["password", "new"])
+        browser.get("/me")
+        self.assertEqual([restarted(each).user for each in (stolen, first, browser)],
+                         [None, "ana", "ana"])
+
     def test_ending_other_devices_replaces_the_cookies_of_all_firewalls(self) -> None:
         browser = self.remembered()
         browser.get("/staff/login", user="root", _remember_me=1)
@@ -302,10 +337,13 @@ class FrameworkDecides(SymfonyCase):
             self.assertEqual(browser.user, "ana")
 
     def test_logout_by_the_cookie_alone_works_when_memory_is_full(self) -> None:
-        browser = restarted(self.remembered())
-        self.place.call("CONFIG", "SET", "maxmemory", 1)
         self.addCleanup(self.place.call, "CONFIG", "SET", "maxmemory", 0)
-        self.assertEqual((browser.status("/sign-out"), self.handles()), (302, []))
+        for path, status in (("/sign-out", 302), ("/logout", 200), ("/leave", 200)):
+            browser = restarted(self.remembered())
+            self.place.call("CONFIG", "SET", "maxmemory", 1)
+            self.assertEqual((browser.user, browser.cookie), ("ana", ""))
+            self.assertEqual((browser.status(path), self.handles()), (status, []), path)
+            self.place.call("CONFIG", "SET", "maxmemory", 0)
 
     def test_computers_with_the_same_untied_cookie_get_their_own_sessions(self) -> None:
         laptop = restarted(self.remembered(self.enterContext(self.start("usual"))), self.app)

@@ -13,6 +13,8 @@ use Cloakroom\StoreException;
  * its CSRF token fails. The next login form needs a session, although the browser still has the replaced id. So such a
  * login leaves a marker, a tombstone whose id follows from the visitor's, with which pages may start a session. A
  * tombstone is in no count of sessions, and no cookie can open it.
+ *
+ * Remembered leaves such a marker for a secret that it replaces, to recognize late tabs.
  */
 final class LoginMarker
 {
@@ -42,6 +44,11 @@ final class LoginMarker
         if ($headers === null || self::isBackgroundRequest($headers)) {
             return false;
         }
+        return $this->exists();
+    }
+
+    public function exists(): bool
+    {
         try {
             // This PUT creates nothing, and only a tombstone makes it fail with NOSESSION.
             $this->site->connection->call(['SESSION.PUT', $this->site->namespace, $this->id(), '', 'XX']);

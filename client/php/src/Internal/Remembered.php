@@ -78,12 +78,21 @@ final class Remembered
      */
     public function replace(int $seconds, #[\SensitiveParameter] array $old): ?string
     {
+        foreach (array_unique(array_filter($old)) as $each) {
+            $this->replacementMarker($each)->write();
+        }
         $secret = $this->issue($seconds);
         if ($secret === null || !in_array($secret, $old, true)) {
             return $secret;
         }
         $this->issue(0);
         return $this->issue($seconds);
+    }
+
+    /** Whether replace() has only just ended a secret. A request with it may be a late tab, and must set no cookie. */
+    public function wasJustReplaced(#[\SensitiveParameter] string $secret): bool
+    {
+        return $secret !== '' && $this->replacementMarker($secret)->exists();
     }
 
     /** Whether the server issues secrets to this account. */
@@ -144,7 +153,15 @@ final class Remembered
         }
         // Switch only once the data is stored. A cookie for a session without its user's key would log the device out.
         $record = $this->session->draft($device->id, $user, $data);
-        $version = $device->write('SET', $this->site->meta(), $record);
+        try {
+            $version = $device->write('SET', $this->site->meta(), $record);
+        } catch (StoreException $e) {
+            if (!$e->isOverLimit()) {
+                throw $e;
+            }
+            $this->switchWithoutSaving($device, $e);
+            return true;
+        }
         $device->adopt($device->id, $user, $version, $record);
         $device->prolong();
         if (!Ids::isOwn($device->id)) {
@@ -271,6 +288,11 @@ final class Remembered
         }
     }
 
+    private function replacementMarker(#[\SensitiveParameter] string $secret): LoginMarker
+    {
+        return new LoginMarker($this->site, "secret $secret");
+    }
+
     private function tabId(#[\SensitiveParameter] string $fingerprint, string $user, int $period): string
     {
         if ($this->site->secret === '') {
@@ -307,6 +329,16 @@ final class Remembered
         $device->begin($reply['token'], $user, $reply['version'], new Record());
         $device->handle = $reply['handle'];
         return $device;
+    }
+
+    /** Logs in for this request alone, which saves nothing and sets no id. A logout that needs a user then works. */
+    private function switchWithoutSaving(Session $device, StoreException $error): void
+    {
+        ($this->site->log)("Cloakroom: an automatic login was not saved: {$error->getMessage()}");
+        $this->switchTo($device);
+        $this->session->resumedId = $device->id;
+        $this->session->state = State::Ended;
+        $this->session->wasLoginOverLimit = true;
     }
 
     private function switchTo(Session $device): void

@@ -284,6 +284,12 @@ final class Session
      */
     public function removeUser(array $data): void
     {
+        if ($this->wasLoginOverLimit && $this->state === State::Ended) {
+            // There was no room for the login's data, so there is none for an anonymous session either.
+            $this->site->destroy($this->id, isOwn: true);
+            $this->user = '';
+            return;
+        }
         $this->site->oldKeys?->delete($this->id);
         $this->login()->beforeLogout();
         $this->newLifetime = null;

@@ -54,6 +54,22 @@ final class CookieDevices
             ??= $this->scopeOf($cookie)->isForeign($cookie->issuer, request()->cookies->all(), $handles);
     }
 
+    /**
+     * Whether there are cookies, and all are linked to the request's session. Unlike the others, this asks anew.
+     *
+     * @param array<Recaller> $cookies
+     */
+    public function areAllOnSession(array $cookies): bool
+    {
+        foreach ($cookies as $cookie) {
+            $device = $cookie->secret === null ? null : $this->server->find($cookie->secret, $cookie->issuer);
+            if ($device === null || $device['handle'] !== $this->session->findHandle()) {
+                return false;
+            }
+        }
+        return $cookies !== [];
+    }
+
     /** Returns when the cookie's secret ends, or null if it has. */
     public function endOf(Recaller $cookie): ?int
     {

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\Laravel;
 
 use Cloakroom\Internal\CookieScope;
+use Cloakroom\Internal\Relink;
 use Cloakroom\Internal\Remembered;
 use Cloakroom\Internal\Session;
 use Cloakroom\StoreException;
@@ -68,10 +69,14 @@ final class CookieLinks
             $this->offerLinked($cookie);
         } elseif ($cookie->secret === null || $this->server->isUnavailable) {
             $this->offered[$cookie->key()] = $cookie;
-        } elseif ($this->devices->scopeOf($cookie)->mayWorkElsewhere($cookie->issuer)) {
+        } elseif ($this->server->wasJustReplaced($cookie->secret)) {
+            // This is a late tab. A visitor's session would overwrite the id that the other tab has got.
+            $this->session->cookieWasReplaced = !$this->session->isStored();
+            request()->cookies->remove($name);
+        } elseif ($this->mayHaveSuccessor($cookie)) {
             request()->cookies->remove($name);
         } else {
-            // The cookie's device has ended.
+            // All devices of the cookie's user have ended.
             Recaller::delete($name);
         }
     }
@@ -140,7 +145,7 @@ final class CookieLinks
         if ($error->isOverLimit()) {
             // The cookie stays, and works once there is room.
             $this->session->wasLoginOverLimit = true;
-        } else {
+        } elseif ($cookie->secret === null || !$this->mayHaveSuccessor($cookie)) {
             if ($cookie->secret === null) {
                 // The server forgets a block or revocation sooner than the browser forgets the cookie.
                 (new RememberMe($cookie->guard))->forget($guard->getUser(), [], kept: null);
@@ -171,8 +176,12 @@ final class CookieLinks
         $this->session->login()->secrets = $secrets;
     }
 
-    public function afterLogin(): void
+    /** @param bool $isRepeated whether the application has only logged its user in again, which keeps the secret */
+    public function afterLogin(bool $isRepeated): void
     {
+        if ($isRepeated && $this->devices->areAllOnSession($this->received)) {
+            return;
+        }
         $this->hasLoggedIn = true;
         foreach (array_intersect_key($this->received, $this->secrets()) as $name => $cookie) {
             if ($cookie->guard === $this->rememberMe->guard && !$this->outlastsLogin($cookie)) {
@@ -207,6 +216,31 @@ final class CookieLinks
     public function endCopies(): void
     {
         $this->endsCopies = true;
+    }
+
+    /** Sends the new secret again, if the browser has missed it. See Relink. */
+    public function repeatRelink(string $note): void
+    {
+        if (Relink::isRecent($note, $this->session, $this->secrets())) {
+            $this->endsCopies = true;
+        }
+    }
+
+    /**
+     * Returns a note for repeatRelink(), if linkCookies() has changed only the secret of the browser's cookies. A late
+     * tab must not replace a new password hash or remember token by the old one.
+     */
+    public function relinkNote(?string $earlier): ?string
+    {
+        $sent = array_intersect_key(Recaller::queued(), $this->linked, $this->secrets());
+        foreach ($sent as $name => $new) {
+            $old = $this->received[$name];
+            $isSameLogin = $new?->hash === $old->hash && RememberMe::descends($new->token, $old->token);
+            if (!$isSameLogin || $new->secret === $old->secret) {
+                return null;
+            }
+        }
+        return $sent ? Relink::note($earlier, $this->session, $this->secrets()) : null;
     }
 
     /** Warns if a guard has remembered a login with a cookie in another format than Laravel's. */
@@ -270,6 +304,15 @@ final class CookieLinks
                 $this->devices->release($cookie);
             }
         }
+    }
+
+    /** Whether deleting a cookie whose secret has ended could hit a newer one, or one that works at another host. */
+    private function mayHaveSuccessor(Recaller $cookie): bool
+    {
+        $owner = array_column($this->received, 'user', 'guard')[$this->rememberMe->guard] ?? null;
+        return $owner === null
+            || $this->devices->scopeOf($cookie)->mayWorkElsewhere($cookie->issuer)
+            || $this->session->site->users()->devices($owner);
     }
 
     /** Whether a guard has not logged in with a linked cookie because it is invalid. No event tells that. */

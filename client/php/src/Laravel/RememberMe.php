@@ -24,6 +24,13 @@ final class RememberMe
     {
     }
 
+    /** Whether `$token` equals `$old`, or forget() has made it from that. */
+    public static function descends(#[\SensitiveParameter] string $token, #[\SensitiveParameter] string $old): bool
+    {
+        $kept = substr($old, 0, self::KEPT_CHARS);
+        return $kept !== '' && hash_equals(substr($token, 0, strlen($kept)), $kept);
+    }
+
     /** Returns the user if any of their devices may have a "remember me" cookie. */
     public function find(string $id): ?Authenticatable
     {
@@ -141,13 +148,6 @@ final class RememberMe
                 }
             }
         }
-    }
-
-    /** Whether `$token` equals `$old`, or forget() has made it from that. */
-    private static function descends(#[\SensitiveParameter] string $token, #[\SensitiveParameter] string $old): bool
-    {
-        $kept = substr($old, 0, self::KEPT_CHARS);
-        return $kept !== '' && hash_equals(substr($token, 0, strlen($kept)), $kept);
     }
 
     private function users(): ?UserProvider

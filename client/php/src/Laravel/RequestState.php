@@ -7,6 +7,7 @@ namespace Cloakroom\Laravel;
 use Cloakroom\Device;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\State;
+use Cloakroom\StoreException;
 use Illuminate\Contracts\Auth\Authenticatable;
 use Symfony\Component\HttpFoundation\Cookie;
 use Symfony\Component\HttpFoundation\Response;
@@ -16,11 +17,14 @@ final class RequestState
 {
     /** The name of the field that records when the session cookie was last sent. */
     public const COOKIE_SENT = '_cloakroom_cookie';
+    /** The name of the field with the note of Relink. */
+    public const RELINK = '_cloakroom_relink';
 
     /** The longest time for which the cookie is not extended. By default, the server extends a session as rarely. */
     private const MAX_COOKIE_LAG_SECONDS = 60;
     private const NO_FLASH = ['old' => [], 'new' => []];
     private const CSRF_COOKIE = 'XSRF-TOKEN';
+    private const NOT_WORTH_STORING = ['_token', self::COOKIE_SENT, self::RELINK];
 
     /** Whether the response is complete, so that no more cookies can be set. */
     public bool $answered = false;
@@ -34,14 +38,18 @@ final class RequestState
     public ?string $loginId = null;
     /** @var array<string, mixed> the keys of guards whose login is not stored yet, with their previous values */
     public array $logins = [];
+    /** Whether a guard has accepted a password. */
+    public bool $hasCheckedPassword = false;
     /** The state of the "remember me" cookies, once the request has needed it. */
     public ?CookieLinks $links = null;
 
     /** @var array<string, Device> the user's other devices before the login, by handle */
     private array $otherDevices = [];
-    /** The user of a remembered browser, and the password hash with which the guard has loaded her. */
-    private ?Authenticatable $watchedUser = null;
-    private mixed $watchedHash = null;
+    /** @var array<string, Authenticatable> The users of a remembered browser, by guard. */
+    private array $watchedUsers = [];
+    /** @var array<string, mixed> The password hashes with which the guards have loaded them. */
+    private array $watchedHashes = [];
+    private ?string $relinkNote = null;
     private int $cookieSent = 0;
     /** Whether the response must send the cookie although its id is unchanged. */
     private bool $cookieDue = false;
@@ -67,7 +75,8 @@ final class RequestState
     {
         $data = $this->session->data();
         $this->cookieSent = (int) ($data[self::COOKIE_SENT] ?? 0);
-        unset($data[self::COOKIE_SENT]);
+        $this->relinkNote = $data[self::RELINK] ?? null;
+        unset($data[self::COOKIE_SENT], $data[self::RELINK]);
         return $this->session->isStored() ? $data + ['_flash' => self::NO_FLASH] : [];
     }
 
@@ -86,7 +95,7 @@ final class RequestState
     /** @param array<mixed> $attributes */
     public function isWorthStoring(array $attributes): bool
     {
-        return $this->exposed || array_diff_key($this->data($attributes), ['_token' => 0, self::COOKIE_SENT => 0]);
+        return $this->exposed || array_diff_key($this->data($attributes), array_flip(self::NOT_WORTH_STORING));
     }
 
     /**
@@ -184,25 +193,45 @@ final class RequestState
         }
     }
 
-    /** Notes the password of the session's user, if the browser has a remember cookie. Laravel reports no change. */
-    public function watchPassword(Authenticatable $user): void
+    /** Notes the password of a guard's user, if the browser has its remember cookie. Laravel reports no change. */
+    public function watchPassword(string $guard, Authenticatable $user): void
     {
-        $prefix = "remember_{$this->rememberMe->guard}_";
-        foreach (request()->cookies->keys() as $name) {
-            if (str_starts_with("$name", $prefix) && $user !== $this->watchedUser) {
-                $this->watchedUser = $user;
-                $this->watchedHash = $user->getAuthPassword();
-            }
+        $isGuards = static fn (string|int $name): bool => str_starts_with("$name", "remember_{$guard}_");
+        if (!array_filter(request()->cookies->keys(), $isGuards)) {
+            return;
         }
+        if (($this->watchedUsers[$guard] ?? null)?->getAuthIdentifier() !== $user->getAuthIdentifier()) {
+            $this->watchedHashes[$guard] = $user->getAuthPassword();
+        }
+        $this->watchedUsers[$guard] = $user;
     }
 
-    /** Locks out the copies of the browser's remember cookie, if the request has changed its user's password. */
-    public function endCopiesAfterPasswordChange(): void
+    /**
+     * Gives the response's remember cookies their secret. That is a new one if the request has changed a password.
+     *
+     * @param array<string, Recaller> $issued the cookies that have no secret yet, by name
+     * @param array<mixed> $attributes
+     */
+    public function linkCookies(array $issued, array $attributes): void
     {
-        $hash = $this->watchedUser?->getAuthPassword();
-        if ($hash !== $this->watchedHash && !$this->answered) {
-            $this->watchedHash = $hash;
-            $this->links()->endCopies();
+        $session = $this->session;
+        if (!$this->answered && $session->user !== '') {
+            $this->replaceSecretIfDue();
+        }
+        if (!$issued && $this->links === null) {
+            return;
+        }
+        $this->links()->linkCookies($issued, $attributes);
+        $note = $session->id === $this->received ? $this->links->relinkNote($this->relinkNote) : null;
+        if ($note === null) {
+            return;
+        }
+        $this->relinkNote = $note;
+        try {
+            $session->commit($this->data($attributes));
+        } catch (StoreException $e) {
+            // The note only helps after a lost reply, so the page must not fail for it.
+            $e->throwUnless('OOM', 'QUOTA');
         }
     }
 
@@ -268,7 +297,26 @@ final class RequestState
         if ($sendsCookie) {
             $this->cookieSent = time();
         }
-        return [self::COOKIE_SENT => $this->cookieSent] + $attributes;
+        $note = $this->relinkNote === null ? [] : [self::RELINK => $this->relinkNote];
+        return [self::COOKIE_SENT => $this->cookieSent] + $note + $attributes;
+    }
+
+    private function replaceSecretIfDue(): void
+    {
+        foreach ($this->watchedUsers as $guard => $user) {
+            if ($this->hasNewPassword($guard)) {
+                $this->watchedHashes[$guard] = $user->getAuthPassword();
+                $this->links()->endCopies();
+            }
+        }
+        if ($this->relinkNote !== null && !$this->public) {
+            $this->links()->repeatRelink($this->relinkNote);
+        }
+    }
+
+    private function hasNewPassword(string $guard): bool
+    {
+        return ($this->watchedUsers[$guard] ?? null)?->getAuthPassword() !== ($this->watchedHashes[$guard] ?? null);
     }
 
     /** A cookie is extended only now and then, and never by a public response. One with an old key is sent at once. */
@@ -294,7 +342,7 @@ final class RequestState
         $session = $this->session;
         $key = "password_hash_{$this->rememberMe->guard}";
         $isFirstHash = isset($data[$key]) && !isset($session->fields()[$key]);
-        if (!$isFirstHash || $this->watchedUser?->getAuthPassword() !== $this->watchedHash) {
+        if (!$isFirstHash || $this->hasNewPassword($this->rememberMe->guard)) {
             return $data;
         }
         $latest = $session->site->current($session->id, $session->user);
@@ -355,10 +403,13 @@ final class RequestState
         } else {
             $this->otherDevices = [];
         }
+        // As in Auth::login(Auth::user()). If the browser drops this reply, its old remember cookie is the way back in.
+        $isRepeated = $user === $session->user && isset($this->watchedUsers[$this->rememberMe->guard])
+            && !$this->hasCheckedPassword;
         $this->links()->beforeLogin();
         $newId = $id ?? $session->login()->derivedId($user) ?? $session->makeId($user);
         $session->login()->logIn($user, $data, $newId);
-        $this->links->afterLogin();
+        $this->links->afterLogin($isRepeated);
         $this->loginId = $id === null ? $session->id : null;
     }
 

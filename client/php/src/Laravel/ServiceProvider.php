@@ -60,9 +60,16 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         );
         $events->listen(
             Authenticated::class,
-            static function (Authenticated $event) use ($store, $guard): void {
-                if ($event->guard === $guard) {
-                    $store()?->requestState()?->watchPassword($event->user);
+            static function (Authenticated $event) use ($store): void {
+                $store()?->requestState()?->watchPassword($event->guard, $event->user);
+            },
+        );
+        $events->listen(
+            Validated::class,
+            static function () use ($store): void {
+                $state = $store()?->requestState();
+                if ($state !== null) {
+                    $state->hasCheckedPassword = true;
                 }
             },
         );

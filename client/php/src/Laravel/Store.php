@@ -31,7 +31,7 @@ final class Store extends \Illuminate\Session\Store
     use Devices;
 
     /** @internal */
-    public const HOUSEKEEPING = ['_token', '_flash', '_previous', RequestState::COOKIE_SENT];
+    public const HOUSEKEEPING = ['_token', '_flash', '_previous', RequestState::COOKIE_SENT, RequestState::RELINK];
 
     private ?RequestState $state = null;
     /** The request that owns the attributes, when the session is used outside the middleware. */
@@ -144,9 +144,9 @@ final class Store extends \Illuminate\Session\Store
         }
         if ($isOwner) {
             $state->forgetEvicted($event->user);
-            // A login by the remember cookie fires no Authenticated event.
-            $state->watchPassword($event->user);
         }
+        // A login by the remember cookie fires no Authenticated event.
+        $state->watchPassword($event->guard, $event->user);
         if ($event->remember) {
             $state->links()->expectCookie($event->guard);
         }
@@ -266,10 +266,7 @@ final class Store extends \Illuminate\Session\Store
             $session->admitLatePage();
             $this->unanswered()->commit($this->attributes);
         }
-        $state->endCopiesAfterPasswordChange();
-        if ($recallers || $state->links) {
-            $state->links()->linkCookies($recallers, $this->attributes);
-        }
+        $state->linkCookies($recallers, $this->attributes);
         $state->reencrypt();
         $this->started = false;
     }

@@ -22,6 +22,8 @@ final class Bags
      * not extended.
      */
     public const REMEMBERED = '_cloakroom_remembered';
+    /** The key of the note of Relink. */
+    public const RELINK = '_cloakroom_relink';
     private const SPLIT = [self::ATTRIBUTES, '_symfony_flashes'];
     private const ENTRY = '~^(_sf2_attributes|_symfony_flashes)/~';
     /**

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\Symfony;
 
 use Cloakroom\Internal\CookieScope;
+use Cloakroom\Internal\Relink;
 use Cloakroom\Internal\Remembered;
 use Cloakroom\Internal\Session;
 use Cloakroom\SessionHandler;
@@ -101,6 +102,37 @@ final class CookieLinks
             $secret = $linked->secret;
             $this->relinked[$name] = $linked;
             $this->received[$name] = $linked;
+            $this->markIfOrigin("$name");
+        }
+        if ($cookies) {
+            RememberCookie::lockOutOrigins($this->session());
+            $this->noteRelink($cookies);
+        }
+    }
+
+    /** Whether the session has just relinked the request's cookies, in a response that the browser may have dropped. */
+    public function hasMissedNewLinks(): bool
+    {
+        $note = $this->store->requestState()?->open ? $_SESSION[Bags::RELINK] ?? null : null;
+        return $note !== null && Relink::isRecent($note, $this->session(), array_column($this->received, 'mark'));
+    }
+
+    /**
+     * Links cookies to the session if a login has given it another user than theirs.
+     *
+     * @param array<string, RememberCookie> $cookies by name, each one of CookieSettings::names()
+     */
+    public function moveToNewOwner(array $cookies): void
+    {
+        $user = $this->session()->user;
+        foreach ($cookies as $name => $cookie) {
+            if ($user === '' || $cookie->owner === $user) {
+                continue;
+            }
+            $secret = $this->sent?->secret ?: $this->sharedSecret();
+            $linked = $this->linkCookie(new RememberCookie("$name", $cookie->value), $cookie->mark, $secret);
+            $this->relinked[$name] = $linked;
+            $this->received[$name] = $linked;
         }
     }
 
@@ -138,6 +170,7 @@ final class CookieLinks
             $this->sent = $old;
             return;
         }
+        $this->markIfOrigin($old->cookieName);
         // A token provider renews a cookie at most once a minute.
         if (!$renewed && ($isResumed || !$old->isLinked())) {
             return;
@@ -221,6 +254,36 @@ final class CookieLinks
         return $this->store->requestState()->session ?? new Session($this->store->site);
     }
 
+    /** Lets the session recognize copies of the request's cookie of this name, if that is unlinked. */
+    private function markIfOrigin(string $name): void
+    {
+        $value = $this->request->cookies->all()[$name] ?? null;
+        if (!is_string($value) || in_array($name, $this->decrypted, true) || $this->session()->user === '') {
+            return;
+        }
+        $cookie = new RememberCookie($name, $value);
+        if ($cookie->user() !== null) {
+            $cookie->markAsOrigin($this->session());
+        }
+    }
+
+    /**
+     * Prepares hasMissedNewLinks(), unless a cookie has a new value, which a late tab would replace by the old one.
+     *
+     * @param array<string, RememberCookie> $cookies with their old links
+     */
+    private function noteRelink(array $cookies): void
+    {
+        $marks = array_column($cookies, 'mark');
+        $changed = array_diff_assoc(
+            array_column($cookies, 'value', 'cookieName'),
+            array_filter($this->request->cookies->all(), is_string(...)),
+        );
+        if (!$changed && $this->store->requestState()?->open) {
+            $_SESSION[Bags::RELINK] = Relink::note($_SESSION[Bags::RELINK] ?? null, $this->session(), $marks);
+        }
+    }
+
     /**
      * Gives a cookie the session's secret, and a mark unless it has one. Returns null if it must not be sent.
      *
@@ -240,7 +303,7 @@ final class CookieLinks
         }
         $server = new Remembered($session);
         // The cookies of other firewalls must not outlast the session either.
-        $seconds = self::secondsFor([$cookie, ...$this->received]);
+        $seconds = self::secondsFor(array_filter([$cookie, $this->sent, ...$this->received]));
         $secret = self::getSecret($server, $seconds, $kept, $replaced) ?? '';
         if ($server->isUnavailable && $seconds > $session->lifetime()) {
             // Without a secret, the session itself must last as long as the cookie.

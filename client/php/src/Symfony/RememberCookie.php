@@ -23,6 +23,10 @@ use Symfony\Component\Security\Http\RememberMe\RememberMeDetails;
 final class RememberCookie
 {
     private const META_PREFIX = 'remember:';
+    /** The metadata with a digest of the unlinked cookie from which a device's cookie descends. */
+    private const ORIGIN_PREFIX = 'unlinked:';
+    /** The metadata that is set once a device has ended the copies of its cookies. */
+    private const COPIES_ENDED = 'relinked';
 
     /**
      * @param string $value the cookie's value as Symfony has made it
@@ -106,6 +110,31 @@ final class RememberCookie
         $session->version = $session->write('SET', ['META', 1, $this->metaKey(), $digest]);
     }
 
+    /** Records that the session's linked cookie descends from this unlinked one. */
+    public function markAsOrigin(Session $session): void
+    {
+        $meta = [self::ORIGIN_PREFIX . $this->cookieName, $this->seriesDigest()];
+        $session->version = $session->write('SET', ['META', 1, ...$meta]);
+    }
+
+    /** Makes isLockedOut() true for the unlinked cookies from which the session's descend. */
+    public static function lockOutOrigins(Session $session): void
+    {
+        $session->version = $session->write('SET', ['META', 1, self::COPIES_ENDED, '1']);
+    }
+
+    /** Whether a device has linked this unlinked cookie, and has since ended its copies. */
+    public function isLockedOut(Site $site): bool
+    {
+        $user = $this->user() ?? '';
+        if ($user === '') {
+            return false;
+        }
+        $locksOut = fn (Device $each): bool => isset($each->meta[self::COPIES_ENDED])
+            && ($each->meta[self::ORIGIN_PREFIX . $this->cookieName] ?? '') === $this->seriesDigest();
+        return (bool) array_filter($site->users()->devices($user), $locksOut);
+    }
+
     /** Ends the sessions that have the mark, apart from the request's own. */
     public function endOthers(Session $session): void
     {
@@ -127,6 +156,13 @@ final class RememberCookie
             }
             $site->users()->revoke($this->owner, $which);
         }
+    }
+
+    /** Hashes a persistent token's series, which outlasts renewals, or else the cookie's signature. */
+    private function seriesDigest(): string
+    {
+        [$series] = explode(':', RememberMeDetails::fromRawCookie($this->value)->getValue());
+        return substr(hash('sha256', $series), 0, 32);
     }
 
     private function metaKey(): string

@@ -39,6 +39,8 @@ final class RememberMe
     private int $issued = Remembered::EARLIEST;
     /** Whether the last automatic login has failed although its cookie may be valid. */
     private bool $isIgnored = false;
+    /** Whether another tab has just replaced the secret in this request's cookie. */
+    private bool $isLateTab = false;
     /** The response's cookie for which CookieLinks::$sent is final. */
     private ?Cookie $settled = null;
     /** What the firewall has done since the last storeLoginAndLinks(). */
@@ -138,7 +140,11 @@ final class RememberMe
         $copies = $this->copies;
         $this->copies = null;
         try {
-            $copies?->end();
+            if ($this->links->hasMissedNewLinks()) {
+                $this->links->relinkCookies($this->links->received);
+            } else {
+                $copies?->end();
+            }
         } catch (StoreException $e) {
             // Another request has renewed or ended the session, and only the current id gets a secret.
             $e->throwUnless('NOSESSION', 'VERCONFLICT');
@@ -177,6 +183,7 @@ final class RememberMe
         $replaced = $this->replacedCookies($cookie, $action);
         $kept = $cookie === null ? $this->keptByLogin($replaced) : [];
         $this->links->received = array_diff_key($this->links->received, $replaced);
+        $ofOtherFirewalls = $action?->isLogin() ? $this->cookiesOfOtherFirewalls() : [];
         if ($hasNewCookie) {
             // The new cookie is sent only if its link succeeds.
             $this->links->sent = null;
@@ -187,7 +194,7 @@ final class RememberMe
         } else {
             $this->saveSession(continued: [], needsCurrentId: false);
         }
-        $this->updateLinks($cookie, $hasNewCookie, $replaced, $kept);
+        $this->updateLinks($cookie, $hasNewCookie, $replaced, $kept, $ofOtherFirewalls);
         $this->links->endDevicesOf($replaced);
         if ($isLogin) {
             $this->warnIfLoginWasDropped();
@@ -201,7 +208,8 @@ final class RememberMe
     public function withdrawOutdated(Response $response): void
     {
         $session = $this->links->session();
-        if ($session->id !== $session->resumedId || !$session->leavesCookie()) {
+        $mayBeLate = $this->isLateTab || $session->id === $session->resumedId;
+        if (!$mayBeLate || !$session->leavesCookie()) {
             return;
         }
         $names = [session_name()];
@@ -219,16 +227,45 @@ final class RememberMe
         }
     }
 
-    /** Throws an AuthenticationException if the cookie is linked to a device that has ended. */
+    /**
+     * Throws an AuthenticationException if the cookie's link has ended, or a linked cookie has taken its place.
+     *
+     * Symfony would then delete the cookie and its persistent token. But a late tab would delete the browser's newer
+     * cookie, and a copy the token that its owner still uses. So a cookie that may have a successor is ignored.
+     */
     private function requireDevice(RememberCookie $cookie): void
     {
+        $site = $this->store->site;
         if (!$cookie->isLinked()) {
+            $this->isIgnored = $cookie->isLockedOut($site);
+            if ($this->isIgnored) {
+                throw self::ended();
+            }
             return;
         }
-        $handles = $cookie->handles($this->store->site);
-        if (!$handles) {
-            $this->isIgnored = $this->links->scopeOf($cookie)->mayWorkElsewhere($cookie->issuer);
-            throw self::ended();
+        $handles = $cookie->handles($site);
+        if ($handles) {
+            return;
+        }
+        $isLateTab = (new Remembered($this->links->session()))->wasJustReplaced($cookie->secret);
+        if ($isLateTab) {
+            $this->startNoSession();
+        }
+        $this->isIgnored = $isLateTab
+            || $this->links->scopeOf($cookie)->mayWorkElsewhere($cookie->issuer)
+            || $site->users()->devices($cookie->owner);
+        throw self::ended();
+    }
+
+    /** Keeps a late tab from storing a visitor's session, which would overwrite the id that the other tab has got. */
+    private function startNoSession(): void
+    {
+        if ($this->request->attributes->has(Tokens::KEY)) {
+            // Only a started session keeps this state. Starting it stores nothing.
+            $this->request->getSession()->start();
+            $session = $this->links->session();
+            $session->cookieWasReplaced = !$session->isStored();
+            $this->isLateTab = true;
         }
     }
 
@@ -348,6 +385,24 @@ final class RememberMe
         return array_filter($replaced, $isKept);
     }
 
+    /**
+     * A login may give the session another owner, which ends its device. The other firewalls' users stay logged in, and
+     * so must stay remembered. Call this before the login is stored.
+     *
+     * @return array<string, RememberCookie> their cookies that are linked to the request's device
+     */
+    private function cookiesOfOtherFirewalls(): array
+    {
+        $session = $this->links->session();
+        if (!$this->links->received || $session->user === '') {
+            return [];
+        }
+        $names = array_diff_key($this->links->settings()->names(), [$this->login->getFirewallName() => 0]);
+        $isOnDevice = fn (RememberCookie $each): bool => in_array($each->cookieName, $names, true)
+            && in_array($session->findHandle(), $each->handles($session->site), true);
+        return array_filter($this->links->received, $isOnDevice);
+    }
+
     private function isOfLoginUser(RememberCookie $cookie): bool
     {
         return $cookie->user() === $this->login->getAuthenticatedToken()->getUserIdentifier();
@@ -395,8 +450,9 @@ final class RememberMe
     /**
      * @param array<string, RememberCookie> $replaced
      * @param array<string, RememberCookie> $kept see keptByLogin()
+     * @param array<string, RememberCookie> $others see cookiesOfOtherFirewalls()
      */
-    private function updateLinks(?Cookie $cookie, bool $isNew, array $replaced, array $kept): void
+    private function updateLinks(?Cookie $cookie, bool $isNew, array $replaced, array $kept, array $others): void
     {
         try {
             if ($isNew) {
@@ -407,6 +463,7 @@ final class RememberMe
                 $names = $cookie === null ? array_keys($replaced) : [$cookie->getName()];
                 $this->links->unlinkCookies($names, $replaced);
             }
+            $this->links->moveToNewOwner($others);
         } catch (StoreException $e) {
             // Another request has renewed or ended the session. A new cookie then has no link, and is not sent.
             $e->throwUnless('NOSESSION', 'VERCONFLICT');

@@ -207,7 +207,7 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
         }
         $this->removeLeftoverToken($request);
         $hasNewPassword = $this->hasNewPassword($request);
-        if (!$hasActed && !$hasNewPassword) {
+        if (!$hasActed && !$hasNewPassword && !$this->links($request)->hasMissedNewLinks()) {
             return;
         }
         $this->storeAndLink($request, $hasNewPassword);
