@@ -81,6 +81,7 @@ class CoreTest(StoreCase, unittest.TestCase):
         self.client.execute_command("ACL", "SETUSER", "default", "-session.put")
         owner = self.open(self.old)
         owner.login("ana")
+        self.client.execute_command("ACL", "SETUSER", "default", "+@all")
         self.assertEqual((self.open(owner.commit().value).user, self.has_marker()), ("ana", False))
 
 

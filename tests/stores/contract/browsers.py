@@ -83,7 +83,7 @@ class Browsers(StoreCase):
                 self.assertEqual(self.starts_session(tab), starts,
                                  f"{name} after {self.replaced_by}")
 
-    @not_for(LATE_COOKIE)
+    @not_for(LATE_COOKIE, "rack")  # The login of the Rack application leaves a placeholder.
     def test_login_marker_is_in_no_count_of_sessions(self) -> None:
         self.visitor().get("/login", user="ana")
         self.assertEqual(named(self.server.call("SESSION.STATS", NAMESPACE))["live"], 1)

@@ -36,7 +36,9 @@ class Excuses:
     """Finds the requests of the owner that were not logged in, although nothing excuses it.
     `forced_logouts` are the steps in which the framework logs out with the usual store too."""
 
-    def __init__(self, history: History, forced_logouts: Collection[int] = ()) -> None:
+    def __init__(self, history: History, joins_duplicates: bool,
+                 forced_logouts: Collection[int] = ()) -> None:
+        self.joins_duplicates = joins_duplicates
         self.forced_logouts = forced_logouts
         self.owners = {name: Owner() for name in OWNERS}
         self.is_blocked = self.has_limit = self.rejects = False
@@ -111,11 +113,12 @@ class Excuses:
                 self.has_limit and request.sets_session):
             self.excuse(others, LOGIN_ENDED)
         if page == "end-others" and request.sets_session:
-            owner.newest_id = request.finished  # A resume has ended her id, and the page her secret.
+            owner.newest_id = request.finished  # It has replaced both her id and her secret.
         issued = request.session.origin.finished if request.session else request.started
         if page in ("password", "end-others") and issued < owner.began_anew:
             self.excuse([owner], OWN_DEVICE)
-        if page in FORMS and request.renews and not (request.has_valid_id or request.duplicate_of):
+        continues = self.joins_duplicates if request.duplicate_of else request.has_valid_id
+        if page in FORMS and request.renews and not continues:
             owner.began_anew = request.finished
         # A login replaces the secret of the browser's remember cookie, which another request may
         # still carry. Any form is a new login if its session has ended.
@@ -155,12 +158,12 @@ class Excuses:
             self.excuse([owner], LATE_SESSION)
 
 
-def compare(history: History, play_usual: Callable[[], History]) -> None:
+def compare(history: History, joins_duplicates: bool, play_usual: Callable[[], History]) -> None:
     """Raises the first violation. The usual store only has to run if ours has lost a login."""
-    if Excuses(history).unexcused:
+    if Excuses(history, joins_duplicates).unexcused:
         usual = [each.request for each in play_usual() if each.name == "finish"]
         kept = {each.step for each in usual if each.is_logged_in}
         forced_logouts = {each.step for each in usual if each.is_forced_logout}
-        for request in Excuses(history, forced_logouts).unexcused:
+        for request in Excuses(history, joins_duplicates, forced_logouts).unexcused:
             if request.step in kept:
                 raise Violation(LOGGED_OUT, request.finished)

@@ -92,7 +92,7 @@ class Walks(unittest.TestCase):
         history, found = self.play(workers, walk, head_start), []
         play_usual = functools.partial(self.play, [self.usual], walk)
         for check in (Rules(self.joins_duplicates).check, devices.check,
-                      lambda ours: owner.compare(ours, play_usual)):
+                      lambda ours: owner.compare(ours, self.joins_duplicates, play_usual)):
             try:
                 check(history)
             except Violation as violation:
