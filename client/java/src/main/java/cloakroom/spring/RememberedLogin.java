@@ -304,7 +304,7 @@ final class RememberedLogin {
 
   /**
    * Adds the stored attributes of the request's session, such as a cart, to the opened one. Returns
-   * the result, or null if the opened session has ended meanwhile. It also returns null if a resumed
+   * the result, or null if the opened session has ended meanwhile. It is also null if a resumed
    * device has no room: the request is then logged in for itself, so that it can still log out.
    */
   private Stored copyAttributes(CloakroomSession session, Stored opened) {

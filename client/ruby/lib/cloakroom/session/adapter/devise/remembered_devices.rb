@@ -38,7 +38,7 @@ module Cloakroom
         namespace_of(link) == @client.namespace.to_s ? Device.new(user, handle) : Device.new
       end
 
-      # Whether the device of an ended link still exists, and has another link. A secret begins with its device's handle.
+      # Whether the device of an ended link still exists, and has another link. A secret begins with the handle.
       def relinked?(link)
         return false unless link.secret
 
