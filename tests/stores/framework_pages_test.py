@@ -24,7 +24,8 @@ CLIENT = servers.ROOT / "client"
 PAGES = servers.ROOT / "docs" / "frameworks"
 AUTOLOAD = CLIENT / "php" / "autoload.php"
 ANA = {"username": "ana", "password": "example"}
-SET_UP = (r"cloakroom\(\{|\bSessions\(|session\(\{|\.middleware\(\{|register\((cloak|fastifyS)|"
+SET_UP = (r"cloakroom\(\{|(?<!sessions\.)\bSessions\(|session\(\{|\.middleware\(\{|"
+          r"register\((cloak|fastifyS)|"
           r"SESSION_ENGINE|CloakroomInterface\(|SessionMiddleware, |session_start\(|handler_id:|"
           r"'namespace' =>|Session::Cloakroom|:cloakroom_store|session\.namespace=")
 LIFETIME = r"(?i)max_?age|cookie_age|lifetime|expire_after|expiresIn|session\.timeout"
