@@ -113,7 +113,7 @@ Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
   }
   if (saved->is_login) {
     TRY_VOID(others.AgreeToPut(id.ns, TokenOfId(space, id, ctx.now), saved->user));
-    if (others.NeedsEvictions()) others.Evict(TokenOfId(space, id, ctx.now).key);
+    if (others.NeedsEvictions()) others.Evict(saved->key);
   }
   if (saved->has_ended) ctx.ends_login = true;
   if (saved->is_login || saved->has_ended) ApplyAckPolicy(ctx, id.ns);

@@ -235,6 +235,7 @@ struct SavedSession {
   std::string_view user{};
   bool is_login = false;
   bool has_ended = false;  // the id's previous session was ended
+  SessionKey key{};        // of a login: where it is stored, which may be the id's scoped key
 };
 /// Creates the session of an id, even over a tombstone, or merges changes into it. It has an
 /// absolute timeout only under a preset. Removing or changing its user ends it and continues

@@ -185,7 +185,7 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id
   }
   Add(batch, op);
   if (updates) Add(batch, updates->op());
-  return SavedSession{op.handle, user, is_login, old != nullptr && ends};
+  return SavedSession{op.handle, user, is_login, old != nullptr && ends, op.key};
 }
 
 /// Merges changes into a live session whose user stays the same or logs out.

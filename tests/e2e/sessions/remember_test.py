@@ -139,6 +139,23 @@ class ClusterChanges(ShardsCase):
         client = self.connect(second)
         self.assertEqual({client.call("SESSION.FORGET", "web", each) for each in secrets}, {1})
 
+    @slow
+    def test_login_under_any_id_ends_a_timed_out_device_in_another_shard(self) -> None:
+        """A short id, or one whose device has timed out, is stored under a key of its namespace."""
+        client = self.connect(self.grow(2, 0)[0])
+        client.call("SESSION.POLICY", "web", "SET", "max", 1, "on-limit", "reject")
+        ids = {f"user{number}": f"an-id-that-the-framework-made-{number}" for number in range(12)}
+        for user, token in ids.items():
+            client.call("SESSION.SAVE", "web", token, "USER", user)
+            client.call("SESSION.REMEMBER", token, WEEK)
+            client.call("SESSION.TOUCH", token, "IDLE", 1)
+        wait_for(lambda: not client.call("SESSION.GET", token, "NOTOUCH"))
+        for number, (user, token) in enumerate(ids.items()):
+            new_id = (f"short-{number}", token, f"{token}-again")[number % 3]
+            handle = client.call("SESSION.SAVE", "web", new_id, "USER", user)[1]
+            devices = client.call("SESSION.LIST", "web", user)[1]
+            self.assertEqual([named(each)[b"handle"] for each in devices], [handle])
+
 
 if __name__ == "__main__":
     unittest.main()
