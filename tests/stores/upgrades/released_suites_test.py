@@ -17,7 +17,8 @@ from apps import PYTHON  # noqa: E402
 
 RELEASE = list(released.APPLICATIONS)[-1]
 BEARER = "a bearer token wins over the cookie of a client that is no browser"
-FULL = "a login by a remember cookie that full memory refuses leaves a visitor, and no error"
+FULL = "full memory no longer fails a request that logs in by a remember cookie"
+IGNORED = "a remember cookie whose secret was replaced is ignored instead of deleted"
 MARKER = "a visitor's login also sends the commands for its login marker"
 PAGE = "a page starts a session if a password login has replaced its anonymous id"
 VERSIONS = "an old library that works gets a warning instead of an error"
@@ -57,6 +58,8 @@ DIFFERENCES = {
         "TestMistakesAreErrors": "scsstore loads without Begin, as scs's Redis store does",
     },
     "java": {
+        "remember_test.Signed.test_cookie_ends_with_its_device": IGNORED,
+        "remember_test.Persistent.test_cookie_ends_with_its_device": IGNORED,
         "remember_test.Signed.test_error_of_the_store_is_no_dead_cookie": FULL,
         "remember_test.Persistent.test_error_of_the_store_is_no_dead_cookie": FULL,
     },
