@@ -34,6 +34,7 @@ DIFFERENCES = {
            for name in ("Express 4", "Express 5", "Fastify 4", "Fastify 5", "Hono", "Fetch")},
         "a replaced id sets no cookie, and is no reuse (express-4)": PAGE,
         "a replaced id sets no cookie, and is no reuse (express)": PAGE,
+        "Fastify: Passport's login, and a login after regenerate, have twins": PAGE,
     },
     "python": {
         "bearer_test.Core.test_headers_take_the_place_of_the_cookie": BEARER,
