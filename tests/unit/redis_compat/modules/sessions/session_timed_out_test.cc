@@ -80,6 +80,7 @@ TEST_F(SessionTimedOutTest, SweepLeavesASmallRecordThatCanResume) {
   const Device running = LogIn("bob", "86400");
   const uint64_t running_bytes = Bytes();
   std::vector<Device> phones;
+  phones.reserve(1000);
   for (int i = 0; i < 1000; ++i) phones.push_back(LogIn("user" + std::to_string(i), "2000"));
   h.Run("SESSION.UPDATE", "shop", "user1", "ALL", "DEL", "1", std::string(500, 'n'));
   EXPECT_EQ(Sweep(), 0U) << "no session has timed out yet";
