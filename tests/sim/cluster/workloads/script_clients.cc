@@ -106,10 +106,13 @@ void SetEventClasses(World& world) {
   }
   client.GoTo(*world.Members().front());
   static_cast<void>(client.Insist({"CONFIG", "SET", option, "AKE"}));
-  for (Host* const host : world.Members())
-    if (host->runs() && world.topology().Find(host->id) != nullptr &&
-        host->server().control().options.Get(option) != "AKE")
+  for (Host* const host : world.Members()) {
+    if (!host->runs() || world.topology().Find(host->id) == nullptr) continue;
+    // A node that is running a slow script applies the value before its next command.
+    client.GoTo(*host);
+    if (client.Insist({"CONFIG", "GET", option}).At(1).text != "AKE")
       world.Problem("host {} has other key events", host->number);
+  }
 }
 
 }  // namespace
