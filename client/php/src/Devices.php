@@ -51,6 +51,7 @@ trait Devices
         }
         $this->beforeRevoking($session->user);
         $this->endCookieCopies();
+        $session->hasEndedOthers = true;
         return $session->site->users()->revokeOthers($session->user, $session->findHandle(), $session->id);
     }
 

@@ -353,8 +353,28 @@ class FrameworkDecides(RememberCase):
             self.assertEqual(self.handles(), [])
             self.place.call("CONFIG", "SET", "maxmemory", 0)
 
+    def test_ending_other_devices_locks_out_copies_when_memory_is_full(self) -> None:
+        self.addCleanup(self.place.call, "CONFIG", "SET", "maxmemory", 0)
+        for has_session in (True, False):
+            self.page(self.REMEMBER, browser := Browser(self.app))
+            stolen, browser = browser.copy(), browser if has_session else restarted(browser)
+            self.place.call("CONFIG", "SET", "maxmemory", 1)
+            self.page("Auth::id(); session()->endOtherDevices(); session(['a' => 1]);", browser)
+            self.place.call("CONFIG", "SET", "maxmemory", 0)
+            self.assertEqual([self.remembered(stolen), self.remembered(browser)], [None, "ana"])
+
+    def test_ending_other_devices_locks_out_copies_above_a_quota(self) -> None:
+        self.addCleanup(self.policy, "max-memory", 0)
+        self.page(self.REMEMBER)
+        stolen = self.browser.copy()
+        self.policy("max-memory", 100)
+        self.page("session()->endOtherDevices();")
+        self.policy("max-memory", 0)
+        self.assertEqual([self.remembered(stolen), self.page(WHO)], [None, "ana"])
+
 
 class SharedHosts(RememberCase):
+    WIDER = "cookie()->setDefaultPathAndDomain('/', 'shop.test');"
     WWW = {"session.domain": "shop.test"}
     CART = "return [Auth::id(), session('cart')];"
 
@@ -368,7 +388,7 @@ class SharedHosts(RememberCase):
                          ("ana", handles))
 
     def test_cookie_with_a_wider_domain_ends_no_session_of_another_host(self) -> None:
-        wider = "cookie()->setDefaultPathAndDomain('/', 'shop.test');"
+        wider = self.WIDER
         for login in (wider + self.REMEMBER, self.REMEMBER):  # the second as in version 0.6.0
             self.setUp()
             known = len(self.app.log())
@@ -377,6 +397,32 @@ class SharedHosts(RememberCase):
                 self.page(wider + code, restarted(self.browser))
                 self.assertEqual(self.page(wider + self.CART), ["ana", 3], code)
             self.assertEqual(self.app.log()[known:].count("hosts share it"), 1)
+
+    def test_revocation_ends_only_the_earlier_cookies_with_a_wider_domain(self) -> None:
+        for words in (("SESSION.REVOKEALL", NAMESPACE),
+                      ("SESSION.REVOKE", NAMESPACE, "ana", "ALL")):
+            self.setUp()
+            self.page(self.WIDER + self.REMEMBER)
+            self.place.call(*words)
+            self.page(self.WIDER + self.REMEMBER, later := Browser(self.app))
+            self.assertEqual([self.page(self.WIDER + WHO, restarted(each))
+                              for each in (self.browser, later)], [None, "ana"])
+            self.place.call("FLUSHALL")
+            self.assertEqual([self.page(self.WIDER + WHO, restarted(each))
+                              for each in (self.browser, later)], [None, "ana"])
+
+    def test_block_ends_a_cookie_with_a_wider_domain(self) -> None:
+        self.page(self.WIDER + self.REMEMBER)
+        self.place.call("SESSION.BLOCK", NAMESPACE, "ana")
+        self.place.call("SESSION.UNBLOCK", NAMESPACE, "ana")
+        self.assertIsNone(self.page(self.WIDER + WHO, restarted(self.browser)))
+
+    def test_ending_other_devices_keeps_the_own_cookie_with_a_wider_domain(self) -> None:
+        self.page(self.WIDER + self.REMEMBER)
+        stolen = self.browser.copy()
+        self.page(self.WIDER + "session()->endOtherDevices();")
+        self.assertEqual([self.page(self.WIDER + WHO, restarted(each))
+                          for each in (stolen, self.browser)], [None, "ana"])
 
     def test_hosts_with_other_names_keep_their_sessions_until_the_device_ends(self) -> None:
         help_host = self.WWW | {"session.cookie": "help_session"}

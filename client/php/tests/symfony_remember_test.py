@@ -345,6 +345,28 @@ class FrameworkDecides(SymfonyCase):
             self.assertEqual((browser.status(path), self.handles()), (status, []), path)
             self.place.call("CONFIG", "SET", "maxmemory", 0)
 
+    def test_ending_other_devices_locks_out_copies_when_memory_is_full(self) -> None:
+        self.addCleanup(self.place.call, "CONFIG", "SET", "maxmemory", 0)
+        for has_session, has_two_cookies in itertools.product((True, False), repeat=2):
+            browser = self.remembered()
+            if has_two_cookies:
+                browser.get("/staff/login", user="root", _remember_me=1)
+            stolen, browser = restarted(browser), browser if has_session else restarted(browser)
+            self.place.call("CONFIG", "SET", "maxmemory", 1)
+            browser.get("/end-others")
+            self.place.call("CONFIG", "SET", "maxmemory", 0)
+            self.assertEqual((stolen.user, restarted(browser).user),
+                             (None, None if has_two_cookies else "ana"))
+
+    def test_ending_other_devices_locks_out_copies_above_a_quota(self) -> None:
+        self.addCleanup(self.policy, "max-memory", 0)
+        browser = self.remembered()
+        stolen = restarted(browser)
+        self.policy("max-memory", 100)
+        browser.get("/end-others")
+        self.policy("max-memory", 0)
+        self.assertEqual((stolen.user, browser.user), (None, "ana"))
+
     def test_computers_with_the_same_untied_cookie_get_their_own_sessions(self) -> None:
         laptop = restarted(self.remembered(self.enterContext(self.start("usual"))), self.app)
         phone = laptop.copy()

@@ -89,6 +89,16 @@ final class Remembered
         return $this->issue($seconds);
     }
 
+    /** Ends the session's secret, unless another request has renewed or ended the session. This needs no room. */
+    public function endSecret(): void
+    {
+        try {
+            $this->issue(0);
+        } catch (StoreException $e) {
+            $e->throwUnless('NOSESSION');
+        }
+    }
+
     /** Whether replace() has only just ended a secret. A request with it may be a late tab, and must set no cookie. */
     public function wasJustReplaced(#[\SensitiveParameter] string $secret): bool
     {

@@ -48,6 +48,8 @@ final class Session
     public ?string $resumedId = null;
     /** Whether a limit has refused an automatic login. The visitor's page must then not fail at a limit either. */
     public bool $wasLoginOverLimit = false;
+    /** Whether the request has ended the user's other devices. It must then not fail at a limit. */
+    public bool $hasEndedOthers = false;
     /** The number of concurrent writes detected so far. Any of them may have renewed the session id. */
     public int $concurrentWrites = 0;
     /** The new session lifetime in seconds, which is saved with the next write. */
@@ -221,10 +223,12 @@ final class Session
         try {
             $this->createOrUpdate($data);
         } catch (StoreException $e) {
-            if (!$this->wasLoginOverLimit || $this->user !== '' || !$e->isOverLimit()) {
+            $isRefusedVisitor = $this->wasLoginOverLimit && $this->user === '';
+            if (!$e->isOverLimit() || (!$isRefusedVisitor && !$this->hasEndedOthers)) {
                 throw $e;
             }
-            ($this->site->log)("Cloakroom: a visitor's session was not saved: {$e->getMessage()}");
+            $whose = $this->user === '' ? "a visitor's" : "a user's";
+            ($this->site->log)("Cloakroom: $whose session was not saved: {$e->getMessage()}");
         }
         $this->fitLifetime();
         if ($this->id === $this->resumedId && $this->isCurrent()) {
@@ -284,7 +288,7 @@ final class Session
      */
     public function removeUser(array $data): void
     {
-        if ($this->wasLoginOverLimit && $this->state === State::Ended) {
+        if ($this->isUnsavedLogin()) {
             // There was no room for the login's data, so there is none for an anonymous session either.
             $this->site->destroy($this->id, isOwn: true);
             $this->user = '';
@@ -349,6 +353,12 @@ final class Session
             State::Unknown => $this->id !== $this->cookieId,
             State::New, State::Superseded, State::Ended => false,
         };
+    }
+
+    /** Whether the request has resumed a device, but found no room for its data. The server knows `$id`. */
+    public function isUnsavedLogin(): bool
+    {
+        return $this->wasLoginOverLimit && $this->state === State::Ended;
     }
 
     /** Whether the response must neither set nor delete the session's cookie. */

@@ -68,7 +68,7 @@ final class CookieLinks
         if ($owner !== null) {
             $this->offerLinked($cookie);
         } elseif ($cookie->secret === null || $this->server->isUnavailable) {
-            $this->offered[$cookie->key()] = $cookie;
+            $this->offerUnlinked($cookie);
         } elseif ($this->server->wasJustReplaced($cookie->secret)) {
             // This is a late tab. A visitor's session would overwrite the id that the other tab has got.
             $this->session->cookieWasReplaced = !$this->session->isStored();
@@ -118,7 +118,8 @@ final class CookieLinks
         } else {
             $browser = [$cookie->value, request()->header('Cookie'), request()->userAgent(), request()->ip()];
             $overrules = fn (): bool => $this->overrulesRevocation($cookie);
-            $this->server->logInWithout($browser, $user, $data, Remembered::EARLIEST, $overrules);
+            $issued = min($cookie->issued ?? Remembered::EARLIEST, self::nowMs());
+            $this->server->logInWithout($browser, $user, $data, $issued, $overrules);
         }
         if ($isShared) {
             $scope->warn();
@@ -146,8 +147,10 @@ final class CookieLinks
             // The cookie stays, and works once there is room.
             $this->session->wasLoginOverLimit = true;
         } elseif ($cookie->secret === null || !$this->mayHaveSuccessor($cookie)) {
-            if ($cookie->secret === null) {
-                // The server forgets a block or revocation sooner than the browser forgets the cookie.
+            // The server forgets a block or revocation sooner than the browser forgets the cookie.
+            if ($cookie->secret === null && $error->is('REVOKED')) {
+                (new RememberMe($cookie->guard))->forgetUpTo($guard->getUser(), $cookie);
+            } elseif ($cookie->secret === null) {
                 (new RememberMe($cookie->guard))->forget($guard->getUser(), [], kept: null);
             }
             $this->rememberMe->forgetThisDevice();
@@ -346,6 +349,15 @@ final class CookieLinks
         return $owner === $this->session->user;
     }
 
+    private function offerUnlinked(Recaller $cookie): void
+    {
+        $updated = (new RememberMe($cookie->guard))->pastCutoff($cookie);
+        if ($updated !== null) {
+            request()->cookies->set($cookie->name, $updated->value);
+        }
+        $this->offered[$cookie->key()] = $updated ?? $cookie;
+    }
+
     /** Lets the guard accept a cookie whose device is still there. */
     private function offerLinked(Recaller $cookie): void
     {
@@ -369,8 +381,8 @@ final class CookieLinks
     }
 
     /**
-     * Whether a cookie may log in although its user has had a revocation. It may if its device has survived that. It
-     * also may as long as no cookie can get a secret, or each would be refused after the user's first revocation.
+     * Whether a cookie may log in although its user has had a revocation. It may if its device has survived that. One
+     * without a date also may as long as no cookie can get a secret, or each would be refused after any revocation.
      */
     private function overrulesRevocation(Recaller $cookie): bool
     {
@@ -378,10 +390,7 @@ final class CookieLinks
         if ($this->devices->ownerOf($cookie) !== null) {
             return CookieScope::namespaceOf($cookie->issuer, $site) === $site->namespace;
         }
-        if ($this->server->isUnavailable || $this->devices->scopeOf($cookie)->isWider()) {
-            return true;
-        }
-        return !$this->server->canIssue();
+        return $cookie->issued === null && ($this->server->isUnavailable || !$this->server->canIssue());
     }
 
     /**
@@ -392,11 +401,13 @@ final class CookieLinks
     {
         $cookies = $issued + $others;
         $linkable = array_filter($cookies, fn (Recaller $each): bool => !$this->devices->scopeOf($each)->isWider());
+        // Take the time first. If secretFor() then finds the session, every revocation that ends it is later.
+        $now = self::nowMs();
         $sessionSecret = $this->secretFor($linkable, $issued);
         foreach ($cookies as $name => $cookie) {
             $secret = isset($linkable[$name]) ? $sessionSecret : null;
             if (isset($issued[$name]) || $cookie->secret !== $secret) {
-                $this->linkCookie($cookie, $secret);
+                $this->linkCookie($cookie, $secret, $now);
             }
         }
         if (!$issued) {
@@ -411,11 +422,16 @@ final class CookieLinks
         }
     }
 
-    /** Queues a cookie with its secret, if it has one. If it was another host's, the secret that it had there ends. */
-    private function linkCookie(Recaller $cookie, #[\SensitiveParameter] ?string $secret): void
+    /** Queues a cookie with its secret or date. If it was another host's, the secret that it had there ends. */
+    private function linkCookie(Recaller $cookie, #[\SensitiveParameter] ?string $secret, int $nowMs): void
     {
-        $issuer = $this->devices->scopeOf($cookie)->issuer();
-        $cookie->queue($secret, $issuer);
+        $scope = $this->devices->scopeOf($cookie);
+        $issuer = $scope->issuer();
+        if ($scope->isWider()) {
+            $cookie->queueDated($nowMs);
+        } else {
+            $cookie->queue($secret, $issuer);
+        }
         if ($secret !== null) {
             $this->linked[$cookie->name] = $cookie->text($secret, $issuer);
         }
@@ -436,11 +452,12 @@ final class CookieLinks
     {
         $session = $this->session;
         $seconds = $this->secondsFor($cookies);
-        if (!$session->isCurrent() && ($session->isStored() || $this->hasLoggedIn)) {
+        $hasCurrentId = $session->isCurrent() || ($this->endsCopies && $session->isUnsavedLogin());
+        if (!$hasCurrentId && ($session->isStored() || $this->hasLoggedIn)) {
             throw Session::ended();
         }
         $isNewDevice = $session->user !== $session->userRead && $session->resumedId === null;
-        if ($session->user === '' || ($isNewDevice && !$cookies)) {
+        if ($session->user === '' || ($isNewDevice && !$cookies && !$issued)) {
             // There is no secret to end.
             return null;
         }
@@ -474,7 +491,12 @@ final class CookieLinks
      */
     private function keepOldSecrets(array $issued, StoreException $error): void
     {
-        $isAutomatic = $this->used !== null && !$this->hasLoggedIn && !$this->endsCopies;
+        if ($this->endsCopies && $error->isOverLimit()) {
+            // There is no room for a new secret. The copies must end all the same, and so the browser's cookies do.
+            $this->server->endSecret();
+            return;
+        }
+        $isAutomatic = $this->used !== null && !$this->hasLoggedIn;
         if (!$isAutomatic || !$error->isOverLimit()) {
             // Another request has renewed or ended the session, and only the current id gets a secret.
             $error->throwUnless('NOSESSION');
@@ -561,6 +583,11 @@ final class CookieLinks
     private function warn(string $reason): void
     {
         ($this->session->site->log)(Remembered::UNLINKED_WARNING . ": $reason");
+    }
+
+    private static function nowMs(): int
+    {
+        return (int) ceil(microtime(true) * 1000);
     }
 
     /** @param array<mixed> $attributes */

@@ -19,13 +19,15 @@ use Symfony\Component\HttpFoundation\Cookie;
  * ignores what follows. AuthenticateSession does not, and finds the password hash after the second `|`.
  *
  * A linked cookie with a domain has `|issuer:<issuer>` before `|cloakroom:`, which version 0.6.0 takes for a part of
- * the password hash, or drops. See CookieScope.
+ * the password hash, or drops. See CookieScope. A cookie that hosts share has no secret, and ends in
+ * `|issued:<Unix milliseconds>` instead, which that version treats alike.
  */
 final class Recaller
 {
     private const NAME = '/^remember_(.+)_[0-9a-f]{40}$/D';
     private const SECRET = '|cloakroom:';
     private const ISSUER = '|issuer:';
+    private const ISSUED = '|issued:';
 
     public readonly string $guard;
     public readonly string $user;
@@ -34,6 +36,7 @@ final class Recaller
 
     /**
      * @param string $value the value without a secret
+     * @param int|null $issued when the cookie was issued, in Unix milliseconds, if it tells that
      * @param Cookie|null $queued the cookie that has the attributes, if the response sets it
      */
     private function __construct(
@@ -41,6 +44,7 @@ final class Recaller
         #[\SensitiveParameter] public readonly string $value,
         #[\SensitiveParameter] public readonly ?string $secret,
         public readonly string $issuer,
+        public readonly ?int $issued,
         private readonly ?Cookie $queued,
     ) {
         $this->guard = preg_replace(self::NAME, '$1', $name);
@@ -85,7 +89,8 @@ final class Recaller
 
     public function withToken(#[\SensitiveParameter] string $token): self
     {
-        return new self($this->name, "$this->user|$token|$this->hash", $this->secret, $this->issuer, $this->queued);
+        $value = "$this->user|$token|$this->hash";
+        return new self($this->name, $value, $this->secret, $this->issuer, $this->issued, $this->queued);
     }
 
     /** Whether the cookie's end is known. A browser does not tell it, so a received one has the guard's duration. */
@@ -97,7 +102,8 @@ final class Recaller
     /** @param int $end in Unix seconds */
     public function withEnd(int $end): self
     {
-        return new self($this->name, $this->value, $this->secret, $this->issuer, $this->cookie()->withExpires($end));
+        $queued = $this->cookie()->withExpires($end);
+        return new self($this->name, $this->value, $this->secret, $this->issuer, $this->issued, $queued);
     }
 
     public function domain(): ?string
@@ -122,18 +128,28 @@ final class Recaller
         cookie()->queue($this->cookie()->withValue($this->text($secret, $issuer)));
     }
 
+    /** Queues the cookie with its time of issue, in Unix milliseconds, and no secret. */
+    public function queueDated(int $issued): void
+    {
+        cookie()->queue($this->cookie()->withValue($this->withSuffix(self::ISSUED . $issued)));
+    }
+
     /** Returns the cookie's value with this secret. */
     public function text(#[\SensitiveParameter] ?string $secret, string $issuer): string
     {
         if ($secret === null) {
             return $this->value;
         }
-        $link = ($issuer === '' ? '' : self::ISSUER . $issuer) . self::SECRET . $secret;
+        return $this->withSuffix(($issuer === '' ? '' : self::ISSUER . $issuer) . self::SECRET . $secret);
+    }
+
+    private function withSuffix(#[\SensitiveParameter] string $suffix): string
+    {
         if ((new GuardRecaller('user|token|hash|secret'))->valid()) {
-            return $this->value . $link;
+            return $this->value . $suffix;
         }
         $escaped = strtr(rawurlencode($this->value), '%', '\\');
-        return 'S:' . strlen($this->value) . ":\"$escaped\";||$this->hash$link";
+        return 'S:' . strlen($this->value) . ":\"$escaped\";||$this->hash$suffix";
     }
 
     private function cookie(): Cookie
@@ -157,9 +173,11 @@ final class Recaller
         }
         [$value, $secret] = explode(self::SECRET, $text, 2) + [1 => null];
         [$value, $issuer] = explode(self::ISSUER, $value, 2) + [1 => ''];
+        [$value, $issued] = explode(self::ISSUED, $value, 2) + [1 => null];
+        $issued = $issued === null ? null : (int) $issued;
         if (preg_match('/^S:\d+:"([^"]*)";/', $value, $escaped)) {
             $value = rawurldecode(strtr($escaped[1], '\\', '%'));
         }
-        return substr_count($value, '|') >= 2 ? new self($name, $value, $secret, $issuer, $queued) : null;
+        return substr_count($value, '|') >= 2 ? new self($name, $value, $secret, $issuer, $issued, $queued) : null;
     }
 }

@@ -14,11 +14,15 @@ use Illuminate\Support\Str;
  *
  * The new token keeps the first half of the old one. So CookieLinks can still accept the cookie of a device that has
  * not ended, but none from before the application or Laravel replaced the whole token.
+ *
+ * If the server refuses a revoked cookie, only the token's end changes, to a *cutoff*: that cookie's time of issue.
+ * Cookies that tell a later time stay valid, because they may come from a login after the revocation.
  */
 final class RememberMe
 {
     private const TOKEN_CHARS = 60;
     private const KEPT_CHARS = 30;
+    private const CUTOFF_CHARS = 13;
 
     public function __construct(public readonly string $guard)
     {
@@ -52,6 +56,32 @@ final class RememberMe
     {
         $token = (string) $this->users()?->retrieveById($cookie->user)?->getRememberToken();
         return self::descends($token, $cookie->token) ? $cookie->withToken($token) : null;
+    }
+
+    /** Returns a dated cookie with its user's present token, if that differs only by a cutoff before its date. */
+    public function pastCutoff(Recaller $cookie): ?Recaller
+    {
+        if ($cookie->issued === null) {
+            return null;
+        }
+        $token = (string) $this->users()?->retrieveById($cookie->user)?->getRememberToken();
+        $cutoff = self::cutoffOf($token);
+        $isSame = hash_equals(substr($token, 0, -self::CUTOFF_CHARS), substr($cookie->token, 0, -self::CUTOFF_CHARS));
+        return $isSame && $cutoff !== null && $cookie->issued > $cutoff ? $cookie->withToken($token) : null;
+    }
+
+    /** Invalidates a revoked cookie that has no secret, and all such cookies that do not tell a later time of issue. */
+    public function forgetUpTo(Authenticatable $user, Recaller $cookie): void
+    {
+        $old = (string) $user->getRememberToken();
+        if (strlen($old) !== self::TOKEN_CHARS) {
+            $this->forget($user, [], kept: null);
+            return;
+        }
+        $cutoff = max((int) $cookie->issued, (int) self::cutoffOf($old) + 1);
+        $token = substr($old, 0, -self::CUTOFF_CHARS) . str_pad("$cutoff", self::CUTOFF_CHARS, '0', STR_PAD_LEFT);
+        $user->setRememberToken($token);
+        $this->users()->updateRememberToken($user, $token);
     }
 
     public function hasOtherGuards(): bool
@@ -148,6 +178,12 @@ final class RememberMe
                 }
             }
         }
+    }
+
+    private static function cutoffOf(#[\SensitiveParameter] string $token): ?int
+    {
+        $end = substr($token, -self::CUTOFF_CHARS);
+        return strlen($token) === self::TOKEN_CHARS && preg_match('/^\d+$/D', $end) ? (int) $end : null;
     }
 
     private function users(): ?UserProvider

@@ -6,6 +6,7 @@ namespace Cloakroom\Symfony;
 
 use Cloakroom\Device;
 use Cloakroom\Internal\Remembered;
+use Cloakroom\StoreException;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\Security\Http\RememberMe\ResponseListener;
 
@@ -21,6 +22,7 @@ final class CookieCopies
     private readonly array $kept;
     /** @var list<string> The names of the cookies whose marks the session has. */
     private readonly array $marked;
+    private readonly ?Device $device;
 
     /** @param string|null $user the identifier of the firewall's user */
     public function __construct(
@@ -31,7 +33,8 @@ final class CookieCopies
         $session = $links->session();
         $devices = $session->site->users()->devices($session->user, $session->id);
         $own = array_filter($devices, static fn (Device $each): bool => $each->current);
-        $this->marked = $own ? RememberCookie::namesAt(reset($own)) : [];
+        $this->device = reset($own) ?: null;
+        $this->marked = $this->device ? RememberCookie::namesAt($this->device) : [];
         $this->kept = array_filter($this->browsersCookies(), $this->isKept(...));
     }
 
@@ -54,6 +57,48 @@ final class CookieCopies
         $this->links->relinkCookies($cookies);
         foreach (array_diff($this->marked, array_keys($cookies)) as $name) {
             (new RememberCookie($name, ''))->markSession($session);
+        }
+    }
+
+    /** Finishes an end() that a limit has interrupted. The cookies that it has not relinked end with their copies. */
+    public function endWithoutRoom(): void
+    {
+        $session = $this->links->session();
+        try {
+            // A quota allows this, because it frees memory.
+            foreach (array_diff($this->marked, array_keys($this->links->relinked)) as $name) {
+                (new RememberCookie($name, ''))->markSession($session);
+            }
+        } catch (StoreException $e) {
+            $e->throwUnless('OOM', 'QUOTA', 'NOSESSION');
+            $this->endWithoutMarks();
+            return;
+        }
+        if (!$this->links->relinked) {
+            (new Remembered($session))->endSecret();
+        }
+    }
+
+    /** Replaces only the secret. Where RememberCookie::hasLostSecret() would not notice that, ends the device. */
+    private function endWithoutMarks(): void
+    {
+        $session = $this->links->session();
+        $server = new Remembered($session);
+        $linked = array_filter($this->kept, static fn (RememberCookie $each): bool => $each->isLinked());
+        if (RememberCookie::hasSeveralAt($this->device) || in_array('', array_column($linked, 'secret'), true)) {
+            $session->site->users()->revoke($session->user, ['HANDLE', 1, $this->device->handle]);
+            return;
+        }
+        $server->endSecret();
+        try {
+            foreach (array_intersect_key($this->browsersCookies(), $linked) as $name => $cookie) {
+                $secret = $server->issue($cookie->expires() - time());
+                if ($secret !== null) {
+                    $this->links->relinked[$name] = $cookie->withSecret($secret);
+                }
+            }
+        } catch (StoreException $e) {
+            $e->throwUnless('OOM', 'QUOTA', 'NOSESSION');
         }
     }
 

@@ -7,6 +7,7 @@ namespace Cloakroom\Symfony;
 use Cloakroom\Compat\OlderServer;
 use Cloakroom\Device;
 use Cloakroom\Internal\CookieScope;
+use Cloakroom\Internal\Remembered;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
 use Cloakroom\StoreException;
@@ -19,6 +20,8 @@ use Symfony\Component\Security\Http\RememberMe\RememberMeDetails;
  * The secret resumes the session. The cookie also has a mark, whose digest is in the session's metadata, and is valid
  * only while a session has that digest. So the cookies of several firewalls can end separately although they share a
  * secret, and the link also works with workers and servers before 0.6.0, which know no secret.
+ *
+ * No mark can change at full memory. So the only cookie of a device also ends with its secret: see hasLostSecret().
  */
 final class RememberCookie
 {
@@ -48,6 +51,11 @@ final class RememberCookie
         return new self($this->cookieName, $value, $this->owner, $this->mark, $this->secret, $this->issuer);
     }
 
+    public function withSecret(#[\SensitiveParameter] string $secret): self
+    {
+        return new self($this->cookieName, $this->value, $this->owner, $this->mark, $secret, $this->issuer);
+    }
+
     public function isLinked(): bool
     {
         return $this->owner !== '';
@@ -73,6 +81,39 @@ final class RememberCookie
     public static function namesAt(Device $device): array
     {
         return array_values(preg_filter('/^' . self::META_PREFIX . '/', '', array_keys(array_filter($device->meta))));
+    }
+
+    /** Whether a device has ever had the marks of several cookies. A login with one may end another's secret. */
+    public static function hasSeveralAt(Device $device): bool
+    {
+        return count(preg_grep('/^' . self::META_PREFIX . '/', array_keys($device->meta))) > 1;
+    }
+
+    /**
+     * Whether this is the only cookie of its device, and its secret has ended.
+     *
+     * @param list<string> $handles the result of handles()
+     */
+    public function hasLostSecret(Session $session, array $handles): bool
+    {
+        $site = $session->site;
+        if ($this->secret === '' || CookieScope::namespaceOf($this->issuer, $site) !== $site->namespace) {
+            return false;
+        }
+        $server = new Remembered($session);
+        try {
+            $device = $server->find($this->secret);
+        } catch (StoreException $e) {
+            // The login meets the same limit, and then leaves a visitor.
+            $e->throwUnless('OOM', 'QUOTA');
+            return false;
+        }
+        if ($device !== null || $server->isUnavailable) {
+            return false;
+        }
+        $isShared = static fn (Device $each): bool => in_array($each->handle, $handles, true)
+            && self::hasSeveralAt($each);
+        return !array_filter($site->users()->devices($this->owner), $isShared);
     }
 
     /**

@@ -146,6 +146,10 @@ final class RememberMe
                 $copies?->end();
             }
         } catch (StoreException $e) {
+            if ($e->isOverLimit()) {
+                $copies?->endWithoutRoom();
+                return;
+            }
             // Another request has renewed or ended the session, and only the current id gets a secret.
             $e->throwUnless('NOSESSION', 'VERCONFLICT');
         }
@@ -244,7 +248,7 @@ final class RememberMe
             return;
         }
         $handles = $cookie->handles($site);
-        if ($handles) {
+        if ($handles && !$cookie->hasLostSecret($this->links->session(), $handles)) {
             return;
         }
         $isLateTab = (new Remembered($this->links->session()))->wasJustReplaced($cookie->secret);
