@@ -176,6 +176,40 @@ class RememberOwnerTest < Minitest::Test
     assert_equal [false, true, 1], [copy.in?, @laptop.restart.in?, handles.size]
   end
 
+  def test_cookie_of_a_lost_reply_is_sent_for_10_seconds_only
+    @laptop.copy("sid", COOKIE).run(&END_OTHERS)
+    Time.stub(:now, Time.now + 11) { assert_predicate @laptop, :in? }
+    refute_predicate @laptop.restart, :in?
+  end
+
+  def test_ending_other_devices_ends_the_copies_at_full_memory
+    %i[itself restart].each do |step|
+      advance(11)
+      copy = @laptop.copy(COOKIE)
+      without_memory { assert_equal 0, @laptop.send(step).run(&END_OTHERS) }
+      assert_equal [false, true, true, 1], [copy.in?, @laptop.in?, @laptop.restart.in?, handles.size]
+    end
+  end
+
+  def test_copies_end_even_if_full_memory_fails_the_page
+    copy = @laptop.copy(COOKIE)
+    page = proc { |cloakroom| session[:note] = current_user && cloakroom.end_other_devices }
+    without_memory { assert_raises(Redis::CommandError) { @laptop.run(&page) } }
+    assert_equal [false, true], [copy.in?, @laptop.in?]
+  end
+
+  def test_ending_other_devices_fits_a_full_quota_unless_the_secret_is_new
+    advance(20) # The server stores when it has issued a secret, and a later time may take another byte.
+    [[11, true], [0, false]].each do |age, stays_remembered|
+      copy = @laptop.tap { _1.run(&END_OTHERS) }.copy(COOKIE)
+      advance(age)
+      @client.call("SESSION.POLICY", "site", "SET", "max-memory", 100)
+      assert_equal 0, @laptop.run(&END_OTHERS)
+      @client.call("SESSION.POLICY", "site", "SET", "max-memory", 0)
+      assert_equal [false, true, stays_remembered], [copy.in?, @laptop.in?, @laptop.restart.in?]
+    end
+  end
+
   def test_late_tab_with_only_the_earlier_cookie_leaves_the_new_one
     user = @user
     [END_OTHERS, proc { sign_in(user) }].each do |step|

@@ -175,6 +175,9 @@ module Cloakroom
         settings.link_id if user && !new_user?
       end
 
+      # The Unix time at which the session got its #link_id, or 0.
+      def linked_since = LinkMeta.since(settings[LinkMeta::KEY])
+
       # Continues with the Record of a remembered device.
       def resume_device(found)
         @storage.resume_device(found)

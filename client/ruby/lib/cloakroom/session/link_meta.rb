@@ -4,9 +4,10 @@ module Cloakroom
   module Session
     # The entry in a session's metadata that describes its linked remember cookies. Its value is one of:
     #
-    #   "LINK_ID secret SECONDS"  the cookies last SECONDS, and contain the session's secret
-    #   "LINK_ID SECONDS"         the same without a secret, because the server or the account lacks SESSION.REMEMBER
-    #   ""                        no cookie is linked
+    #   "LINK_ID secret SINCE SECONDS"  the cookies last SECONDS, and contain the session's secret. SINCE is the Unix
+    #                                   time at which the session got the link id. Version 0.6.0 omits it
+    #   "LINK_ID SECONDS"               no secret, because the server or the account lacks SESSION.REMEMBER
+    #   ""                              no cookie is linked
     #
     # The link id is also in the cookies. Workers before version 0.6.0 read only the first and the last part.
     module LinkMeta
@@ -14,7 +15,12 @@ module Cloakroom
       UNLINKED = ""
 
       # Only the presence of +secret+ is stored.
-      def self.dump(link_id, seconds, secret) = secret ? "#{link_id} secret #{seconds}" : "#{link_id} #{seconds}"
+      def self.dump(link_id, seconds, secret, since)
+        secret ? "#{link_id} secret #{since} #{seconds}" : "#{link_id} #{seconds}"
+      end
+
+      # Returns 0 if the value has no such time.
+      def self.since(value) = value.split[2...-1]&.first.to_i
 
       def self.link_id(value) = value&.split&.first
 

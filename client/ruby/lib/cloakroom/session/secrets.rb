@@ -18,6 +18,25 @@ module Cloakroom
         reply&.fetch("secret")
       end
 
+      # Gives the session a secret that is none of +old+, and returns it. Replacing a secret usually fits a full quota.
+      # But for 10 seconds the server returns the same one again, unless that is ended first.
+      def replace(token, seconds, old)
+        secret = remember(token, seconds)
+        return secret unless old.include?(secret)
+
+        remember(token, 0)
+        remember(token, seconds)
+      end
+
+      # Whether the server says that the secret has ended. It is false if the server cannot be asked.
+      def ended?(secret)
+        @client.connection.insist("SESSION.RESUME", @namespace, secret, "PEEK").nil?
+      rescue Redis::CommandError => e
+        raise unless Connection.command_unavailable?(e)
+
+        false
+      end
+
       # Returns the user and handle of the secret's session, or nil.
       def peek(secret)
         reply = call_for_map("SESSION.RESUME", @namespace, secret, "PEEK")

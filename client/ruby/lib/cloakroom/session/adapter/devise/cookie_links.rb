@@ -8,6 +8,9 @@ module Cloakroom
     # While the application runs, the +record_+ methods only collect what has happened to the cookies. #commit then
     # saves the session and acts on it.
     class CookieLinks
+      # For how many seconds a session's requests get the cookies of a reply that the browser has dropped.
+      RESEND_FOR = 10
+
       def initialize(state, devices, shared_cookies)
         @state = state
         @devices = devices
@@ -62,6 +65,11 @@ module Cloakroom
         @left_anonymous = true
       end
 
+      # Records the id of a device that the request has resumed, but whose data the server has refused.
+      def record_resumed_without_room(token)
+        @token_without_room = token
+      end
+
       # Deletes a cookie whose device has ended, so that later requests need not look it up again.
       def delete_ended(cookie)
         cookie.delete unless may_have_newer_cookie?(cookie) || @shared_cookies.may_be_linked_elsewhere?(cookie)
@@ -80,6 +88,7 @@ module Cloakroom
           update_links if core.user
         else
           discard_new_cookies
+          replace_secret_without_session if @token_without_room && revocation?
         end
       end
 
@@ -95,6 +104,8 @@ module Cloakroom
 
       def link_ids = LinkIds.new(@state)
 
+      def writer = LinkWriter.new(@state, @devices, @shared_cookies, self)
+
       # Returns why the copies of the browser's earlier cookies must end, or nil:
       #   :credential_login  a user has logged in with a credential, such as a password
       #   :revocation        a user has ended her other devices, or has changed her password without checking one
@@ -106,16 +117,26 @@ module Cloakroom
 
       def credential_login? = @cause == :credential_login
 
+      def revocation? = @cause == :revocation
+
       # If the server is full, a remember cookie causes no error page. So a refused automatic login is dropped, and so
       # are the anonymous data that follow it or a logout, such as Devise's flash message.
       def save(owner)
         yield
       rescue Redis::CommandError => e
+        writer.end_own_secrets if revocation? && Connection.refusal?(e)
         is_optional = owner ? @automatic_logins.any? && core.new_id? && !logins.login_made? : @left_anonymous
         raise unless is_optional && Connection.refusal?(e)
 
         @state.browser.warn("the changes of a request were dropped: #{e.message}")
         false
+      end
+
+      # Ends the copies of the cookies that have logged in for this request only. Their link id stays.
+      def replace_secret_without_session
+        cookies = current_cookies.select { |cookie| writer.own_secrets.include?(cookie.link&.secret) }
+        link = writer.replace_secret_only(@token_without_room, cookies) if cookies.any?
+        write_cookies(cookies, link) if link
       end
 
       # The cookies that the browser will have after this response.
@@ -239,8 +260,11 @@ module Cloakroom
       end
 
       # A form that ends the other devices is sent twice, and the browser drops the reply with the new link. Only a
-      # request under the same session id gets that link again, so a copy of the cookie alone does not.
-      def missed_new_link?(cookie) = core.link_id == link_ids.after(cookie.link_id) && cookie.valid?
+      # request under the same session id gets that link again, and only for a few seconds.
+      def missed_new_link?(cookie)
+        is_recent = Time.now.to_i - core.linked_since <= RESEND_FOR
+        is_recent && core.link_id == link_ids.after(cookie.link_id) && cookie.valid?
+      end
 
       # Another user's login in the cookie's scope ends the cookie, and so does a password change.
       def survives_login?(cookie)
@@ -259,12 +283,21 @@ module Cloakroom
 
       # Makes +cookies+ the only ones that log this device in.
       def relink(cookies)
-        link_id = choose_link_id if cookies.any?
-        unlink_cookie if must_unlink?(cookies)
-        link = link_cookie(cookies, link_id) if cookies.any?
+        link = replaces_secret?(cookies) ? writer.replace_link(cookies) : make_link(cookies)
         write_cookies(cookies, link)
         end_devices_of_other_tabs(link) if link && @automatic_logins.any?
         end_previous_devices(link, cookies)
+      end
+
+      # Returns the Link for +cookies+, or nil if there are none.
+      def make_link(cookies)
+        link_id = choose_link_id if cookies.any?
+        writer.unlink_cookie if must_unlink?(cookies)
+        writer.link_cookie(cookies, link_id) if cookies.any?
+      end
+
+      def replaces_secret?(cookies)
+        revocation? && cookies.any? && writer.sent_secret(core.link_id) && !core.cookie_was_replaced?
       end
 
       # For a few seconds, the server gives one session id the same secret again, unless that secret is ended first. A
@@ -283,25 +316,6 @@ module Cloakroom
         changed.each { |cookie| cookie.write(link) }
         @state.response.mark_private if changed.any? || @issued.any?
       end
-
-      # Ends the device's secret, and with it all cookies that are linked to the device.
-      def unlink_cookie
-        return if core.link_id.nil? || core.cookie_was_replaced?
-
-        @devices.secrets.remember(core.record.token, 0)
-        core.store_link(LinkMeta::UNLINKED)
-      end
-
-      # Gives the session a secret and a link id for as long as +cookies+ last, and returns the Link for them. If the
-      # link id stays, so does the secret with which the cookies arrived.
-      def link_cookie(cookies, link_id)
-        Invariant.check(core.user, "cookies are linked only to a user's session")
-        secret = @devices.secrets.remember(core.record.token, cookies.map(&:seconds_left).max, sent_secret(link_id))
-        core.store_link(LinkMeta.dump(link_id, cookies.map(&:period).max, secret))
-        RememberCookie::Link.new(core.user, link_id, secret, @shared_cookies.site_for(cookies))
-      end
-
-      def sent_secret(link_id) = sent_cookies.find { |cookie| cookie.link_id == link_id }&.link&.secret
 
       def choose_link_id
         return link_ids.after(nil) if credential_login?

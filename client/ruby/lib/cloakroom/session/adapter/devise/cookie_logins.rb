@@ -89,6 +89,7 @@ module Cloakroom
 
         @state.browser.warn("a login by a remember cookie lasts for one request: #{e.message}")
         @links.record_left_anonymous
+        @links.record_resumed_without_room(record.token)
         false
       end
 

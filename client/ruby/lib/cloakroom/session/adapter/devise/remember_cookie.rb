@@ -18,7 +18,9 @@ module Cloakroom
       Link = Struct.new(:owner, :id, :secret, :site) do
         def inspect = "#<Link #{owner}>"
 
-        def same_device?(other) = !other.nil? && owner == other.owner && id == other.id
+        def same_device?(other) = !other.nil? && owner == other.owner && (id == other.id || same_secret?(other))
+
+        def same_secret?(other) = !secret.nil? && secret == other.secret
       end
 
       def self.name_for(mapping) = mapping.to.rememberable_options.fetch(:key, "remember_#{mapping.name}_token")

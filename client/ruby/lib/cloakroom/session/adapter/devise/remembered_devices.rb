@@ -25,7 +25,8 @@ module Cloakroom
         device = find_by_secret(link.secret) if link.secret
         return device if device
 
-        find_by_link_id([link.owner, *user].uniq, link.id)
+        device = find_by_link_id([link.owner, *user].uniq, link.id)
+        device unless device && secret_ended?(link, device)
       end
 
       # Like #find for a link of a shared cookie, whose Device is never resumed. One in another namespace has no user.
@@ -98,6 +99,9 @@ module Cloakroom
         user, handle = @secrets.peek(secret)
         Device.new(user, handle, secret) if user
       end
+
+      # At full memory, "log out other devices" can replace the device's secret, but not its link id.
+      def secret_ended?(link, device) = link.secret&.start_with?(device.handle) && @secrets.ended?(link.secret)
 
       def find_by_link_id(owners, link_id)
         owners.each do |owner|
