@@ -252,6 +252,13 @@ class Cases:
             ending_others.get("/end-others")
         self.assertEqual((copy.user, ending_others.user), (None, self.name))
 
+    def test_cookie_alone_ends_its_copies_at_full_memory(self) -> None:
+        browser = restarted(self.remembered())
+        copy = browser.copy()
+        with self.full_memory():
+            browser.get("/end-others")
+        self.assertIsNone(copy.user)
+
     def test_page_that_needs_a_user_can_log_out_at_full_memory(self) -> None:
         for app in self.app, self.variant("immediate+migrating"):
             browser, visitor = restarted(self.remembered(app)), self.anonymous()

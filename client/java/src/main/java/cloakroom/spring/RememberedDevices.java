@@ -262,6 +262,11 @@ final class RememberedDevices {
       markRelinked(requestState.ownSession.stored());
       return;
     }
+    if (!requestState.ownSession.isLive()) {
+      // At full memory, a cookie logs in without a session, so only the cookie names the secret.
+      endSecretsOfCookies(requestState);
+      return;
+    }
     try {
       endOwnSecret(requestState);
     } catch (DataAccessException error) {
