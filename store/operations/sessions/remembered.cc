@@ -146,6 +146,8 @@ Result<std::optional<IssuedSecret>> RememberSession(const SessionSpace& space,
   SessionDevice device = space.DeviceOf(session);
   if (session.anonymous() || (request.for_ms == 0 && !device.remembered)) return std::nullopt;
 
+  // A replacement can add only the few bytes of a later time, and must lock out the old secret.
+  const bool may_exceed_quota = device.remembered.has_value();
   const Namespace& ns = space.NamespaceOf(session);
   TimeMs idle_ms = 0;
   TimeMs abs_ms = now - session.abs_start + request.for_ms;
@@ -169,7 +171,7 @@ Result<std::optional<IssuedSecret>> RememberSession(const SessionSpace& space,
     device.remembered->until = std::max<TimeMs>(session.abs_start + abs_ms - session.created, 1);
   }
   const DeviceChange change(found.key, session.version, device);
-  if (space.PolicyOf(&ns).quota.any())
+  if (space.PolicyOf(&ns).quota.any() && !may_exceed_quota)
     TRY_VOID(FitQuota(space, {&ns, &found}, change.op(), now, batch));
   // Mark the session as used, or a cancelled cross-shard move would restore the old secret.
   RecordUseInMemory(found, now);

@@ -175,6 +175,15 @@ TEST_F(SessionRememberTest, NewSecretReplacesTheOldOneExceptForATwin) {
   EXPECT_FALSE(IsListed());
 }
 
+TEST_F(SessionRememberTest, FullQuotaRefusesOnlyAFirstSecret) {
+  h.Run("SESSION.POLICY", "shop", "SET", "max-memory", "1");
+  h.clock.Advance(kMinuteMs);
+  const std::string second = Remember();
+  EXPECT_TRUE(IsValid(second) && !IsValid(secret));
+  Remember({"0"});
+  EXPECT_TRUE(h.Run("SESSION.REMEMBER", token, "60").starts_with("-QUOTA"));
+}
+
 TEST_F(SessionRememberTest, OnlyTheCurrentTokenOfAUserGetsASecret) {
   h.Run("SESSION.ROTATE", token, "GRACE", "5000");
   EXPECT_TRUE(h.Run("SESSION.REMEMBER", token, "60").starts_with("-NOSESSION"));
