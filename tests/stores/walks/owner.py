@@ -42,6 +42,7 @@ class Excuses:
         self.forced_logouts = forced_logouts
         self.owners = {name: Owner() for name in OWNERS}
         self.is_blocked = self.has_limit = self.rejects = False
+        self.others_ended = -1  # when a page has last ended the user's other devices
         self.unexcused: list[Request] = []
         self.has_sessionless_form: dict[str, bool] = {}  # by browser
         is_quiet = True
@@ -136,8 +137,12 @@ class Excuses:
             # A user's replaced id starts no session, so this form's CSRF token is lost.
             self.has_sessionless_form[request.browser] = (
                 owner.cookie_id < owner.newest_id and not request.may_start_session)
+        if request.page in ("password", "end-others"):
+            self.others_ended = request.finished
         if request.page not in LOGINS:
             return
+        if request.started < self.others_ended:
+            owner.excuse_after_pause = LOGIN_ENDED  # A refused login may delete the cookie.
         if not request.is_logged_in and self.has_sessionless_form.get(request.browser):
             self.excuse([owner], MISSED_ID)
         if request.page == "remember" and not (request.sets or request.remember_cookie):
