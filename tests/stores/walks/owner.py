@@ -4,7 +4,7 @@ unless somebody has ended her login, or no store with one cookie could have kept
 import dataclasses
 from collections.abc import Callable, Collection
 
-from .history import History, Request
+from .history import NEVER, History, Request
 from .rules import Violation
 from .steps import FORMS, LOGINS, OWNERS, PAST_GRACE, REMEMBERS, REVOCATIONS
 
@@ -169,6 +169,11 @@ def compare(history: History, joins_duplicates: bool, play_usual: Callable[[], H
         usual = [each.request for each in play_usual() if each.name == "finish"]
         kept = {each.step for each in usual if each.is_logged_in}
         forced_logouts = {each.step for each in usual if each.is_forced_logout}
+        # A password change ends remember cookies, so the runs differ if only ours has made it.
+        diverged = min((each.request.finished for each in history
+                        if each.name == "finish" and each.request.page == "password"
+                        and each.request.is_logged_in and each.request.step not in kept),
+                       default=NEVER)
         for request in Excuses(history, joins_duplicates, forced_logouts).unexcused:
-            if request.step in kept:
+            if request.step in kept and request.finished < diverged:
                 raise Violation(LOGGED_OUT, request.finished)
