@@ -452,10 +452,7 @@ final class CookieLinks
     {
         $session = $this->session;
         $seconds = $this->secondsFor($cookies);
-        $hasCurrentId = $session->isCurrent() || ($this->endsCopies && $session->isUnsavedLogin());
-        if (!$hasCurrentId && ($session->isStored() || $this->hasLoggedIn)) {
-            throw Session::ended();
-        }
+        $this->requireCurrentId();
         $isNewDevice = $session->user !== $session->userRead && $session->resumedId === null;
         if ($session->user === '' || ($isNewDevice && !$cookies && !$issued)) {
             // There is no secret to end.
@@ -466,6 +463,16 @@ final class CookieLinks
         }
         $kept = array_values(array_intersect_key($this->secrets(), $cookies));
         return $this->server->issue($seconds, $kept[0] ?? null);
+    }
+
+    /** Throws NOSESSION if the request has had a session, but not its current id, which a secret requires. */
+    private function requireCurrentId(): void
+    {
+        $session = $this->session;
+        $hasCurrentId = $session->isCurrent() || ($this->endsCopies && $session->isUnsavedLogin());
+        if (!$hasCurrentId && ($session->isStored() || $this->hasLoggedIn)) {
+            throw Session::ended();
+        }
     }
 
     /**
