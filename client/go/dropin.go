@@ -40,13 +40,13 @@ type Library[K comparable] struct {
 type DropIn[K comparable] struct {
 	*Store
 	options      DropInOptions
-	library      Library[K]
+	format       Library[K]
 	beginWarning sync.Once
 }
 
 // NewDropIn returns a DropIn, and sends no command. It panics if an option is invalid.
 func NewDropIn[K comparable](client redis.UniversalClient, o DropInOptions, library Library[K]) *DropIn[K] {
-	d := &DropIn[K]{options: o, library: library}
+	d := &DropIn[K]{options: o, format: library}
 	d.Store = &Store{
 		client:    client,
 		namespace: o.Namespace,
@@ -61,7 +61,7 @@ func NewDropIn[K comparable](client redis.UniversalClient, o DropInOptions, libr
 
 // encodeUpdate returns the field for a value that UpdateAllDevices sets.
 func (d *DropIn[K]) encodeUpdate(key string, value any) (string, error) {
-	if key == d.options.UserKey || key == d.library.OwnKey {
+	if key == d.options.UserKey || key == d.format.OwnKey {
 		return "", fmt.Errorf("cloakroom: the key %q holds the user, or belongs to the store", key)
 	}
 	if value == nil {

@@ -44,11 +44,11 @@ func fieldName[K comparable](key K) string {
 // encodeField returns a value as plain JSON if it can, and otherwise as [serialized].
 func (d *DropIn[K]) encodeField(key K, value any) (string, error) {
 	_, hasStringKey := any(key).(string)
-	if d.library.IsGob && hasStringKey && survivesJSON(value) {
+	if d.format.IsGob && hasStringKey && survivesJSON(value) {
 		encoded, _ := json.Marshal(value)
 		return string(encoded), nil
 	}
-	data, err := d.library.Marshal(map[K]any{key: value})
+	data, err := d.format.Marshal(map[K]any{key: value})
 	if err != nil {
 		return "", err
 	}
@@ -91,7 +91,7 @@ func (d *DropIn[K]) decodeField(values map[K]any, name, field string) error {
 	var wrapper serialized
 	err := json.Unmarshal([]byte(field), &wrapper)
 	if err == nil && wrapper.Data != nil {
-		decoded, err := d.library.Unmarshal(wrapper.Data)
+		decoded, err := d.format.Unmarshal(wrapper.Data)
 		maps.Copy(values, decoded)
 		return err
 	}

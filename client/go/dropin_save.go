@@ -160,7 +160,7 @@ func (r *dropInRequest[K]) undoesLogout(save *pendingSave, previous *knownSessio
 	}
 	// Without UserKey, any key that both sessions have may hold the login.
 	for name := range previous.fields {
-		if name != d.library.OwnKey && save.fields[name] != "" {
+		if name != d.format.OwnKey && save.fields[name] != "" {
 			return true
 		}
 	}

@@ -57,7 +57,7 @@ var longInteger = regexp.MustCompile(`^-?\d{16,}$`)
 
 // longID returns the LongID for a key and its value, or "" if they need none.
 func (d *DropIn[K]) longID(key string, value any) string {
-	if d.library.IsGob || key != d.options.UserKey {
+	if d.format.IsGob || key != d.options.UserKey {
 		return ""
 	}
 	if _, mayBeRounded := value.(float64); mayBeRounded {
@@ -91,7 +91,7 @@ func (r *dropInRequest[K]) restoreLongID(id string, fields Fields) Fields {
 	key := d.options.UserKey
 	field := fields[key]
 	isLoggedOut := field == ""
-	isExact := d.library.IsGob || longIDOf(field) != ""
+	isExact := d.format.IsGob || longIDOf(field) != ""
 	if isLoggedOut || isExact {
 		return fields
 	}

@@ -199,7 +199,7 @@ func (s *Session) migrationCommand(old *oldSession) ([]any, error) {
 // migrationCommand returns the command that stores an old session for a drop-in store.
 func (r *dropInRequest[K]) migrationCommand(old *oldSession) ([]any, error) {
 	d := r.store
-	values, err := d.library.Unmarshal(old.data)
+	values, err := d.format.Unmarshal(old.data)
 	if err != nil {
 		return nil, err
 	}
