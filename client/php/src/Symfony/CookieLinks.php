@@ -105,7 +105,7 @@ final class CookieLinks
             $this->markIfOrigin("$name");
         }
         if ($cookies) {
-            RememberCookie::lockOutOrigins($this->session());
+            RememberCookie::lockOutUnlinked($this->session());
             $this->noteRelink($cookies);
         }
     }
@@ -263,7 +263,7 @@ final class CookieLinks
         }
         $cookie = new RememberCookie($name, $value);
         if ($cookie->user() !== null) {
-            $cookie->markAsOrigin($this->session());
+            $cookie->recordAsUnlinked($this->session());
         }
     }
 

@@ -27,7 +27,7 @@ final class RememberCookie
 {
     private const META_PREFIX = 'remember:';
     /** The metadata with a digest of the unlinked cookie from which a device's cookie descends. */
-    private const ORIGIN_PREFIX = 'unlinked:';
+    private const UNLINKED_PREFIX = 'unlinked:';
     /** The metadata that is set once a device has ended the copies of its cookies. */
     private const COPIES_ENDED = 'relinked';
 
@@ -152,14 +152,14 @@ final class RememberCookie
     }
 
     /** Records that the session's linked cookie descends from this unlinked one. */
-    public function markAsOrigin(Session $session): void
+    public function recordAsUnlinked(Session $session): void
     {
-        $meta = [self::ORIGIN_PREFIX . $this->cookieName, $this->seriesDigest()];
+        $meta = [self::UNLINKED_PREFIX . $this->cookieName, $this->seriesDigest()];
         $session->version = $session->write('SET', ['META', 1, ...$meta]);
     }
 
     /** Makes isLockedOut() true for the unlinked cookies from which the session's descend. */
-    public static function lockOutOrigins(Session $session): void
+    public static function lockOutUnlinked(Session $session): void
     {
         $session->version = $session->write('SET', ['META', 1, self::COPIES_ENDED, '1']);
     }
@@ -172,7 +172,7 @@ final class RememberCookie
             return false;
         }
         $locksOut = fn (Device $each): bool => isset($each->meta[self::COPIES_ENDED])
-            && ($each->meta[self::ORIGIN_PREFIX . $this->cookieName] ?? '') === $this->seriesDigest();
+            && ($each->meta[self::UNLINKED_PREFIX . $this->cookieName] ?? '') === $this->seriesDigest();
         return (bool) array_filter($site->users()->devices($user), $locksOut);
     }
 
