@@ -357,6 +357,8 @@ class FrameworkDecides(SymfonyCase):
             self.place.call("CONFIG", "SET", "maxmemory", 0)
             self.assertEqual((stolen.user, restarted(browser).user),
                              (None, None if has_two_cookies else "ana"))
+            if has_session and has_two_cookies:
+                self.assertEqual(browser.user, "ana", "her running session stays")
 
     def test_ending_other_devices_locks_out_copies_above_a_quota(self) -> None:
         self.addCleanup(self.policy, "max-memory", 0)

@@ -79,14 +79,14 @@ final class CookieCopies
         }
     }
 
-    /** Replaces only the secret. Where RememberCookie::hasLostSecret() would not notice that, ends the device. */
+    /** Replaces only the secret. Where RememberCookie::hasLostSecret() would not notice that, ends the cookies. */
     private function endWithoutMarks(): void
     {
         $session = $this->links->session();
         $server = new Remembered($session);
         $linked = array_filter($this->kept, static fn (RememberCookie $each): bool => $each->isLinked());
         if (RememberCookie::hasSeveralAt($this->device) || in_array('', array_column($linked, 'secret'), true)) {
-            $session->site->users()->revoke($session->user, ['HANDLE', 1, $this->device->handle]);
+            $this->endCookiesByHandle();
             return;
         }
         $server->endSecret();
@@ -100,6 +100,23 @@ final class CookieCopies
         } catch (StoreException $e) {
             $e->throwUnless('OOM', 'QUOTA', 'NOSESSION');
         }
+    }
+
+    /** Ends the browser's cookies with their copies, and keeps its session. SESSION.UPDATE needs no memory for that. */
+    private function endCookiesByHandle(): void
+    {
+        $session = $this->links->session();
+        $users = $session->site->users();
+        $emptyMarks = RememberCookie::emptyMarks($this->marked);
+        try {
+            $users->update($session->user, ['HANDLE', $this->device->handle, ...$emptyMarks]);
+        } catch (StoreException $e) {
+            // The account or the server lacks that command, so only the device's end stops the copies.
+            $e->throwUnless('NOPERM', 'ERR', 'OOM');
+            $users->revoke($session->user, ['HANDLE', 1, $this->device->handle]);
+            return;
+        }
+        (new Remembered($session))->endSecret();
     }
 
     /** @return array<string, RememberCookie> the cookies that the browser will have after this response, by name */

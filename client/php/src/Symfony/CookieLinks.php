@@ -102,7 +102,7 @@ final class CookieLinks
             $secret = $linked->secret;
             $this->relinked[$name] = $linked;
             $this->received[$name] = $linked;
-            $this->markIfOrigin("$name");
+            $this->recordIfUnlinked("$name");
         }
         if ($cookies) {
             RememberCookie::lockOutUnlinked($this->session());
@@ -170,7 +170,7 @@ final class CookieLinks
             $this->sent = $old;
             return;
         }
-        $this->markIfOrigin($old->cookieName);
+        $this->recordIfUnlinked($old->cookieName);
         // A token provider renews a cookie at most once a minute.
         if (!$renewed && ($isResumed || !$old->isLinked())) {
             return;
@@ -255,7 +255,7 @@ final class CookieLinks
     }
 
     /** Lets the session recognize copies of the request's cookie of this name, if that is unlinked. */
-    private function markIfOrigin(string $name): void
+    private function recordIfUnlinked(string $name): void
     {
         $value = $this->request->cookies->all()[$name] ?? null;
         if (!is_string($value) || in_array($name, $this->decrypted, true) || $this->session()->user === '') {

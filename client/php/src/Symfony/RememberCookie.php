@@ -6,6 +6,7 @@ namespace Cloakroom\Symfony;
 
 use Cloakroom\Compat\OlderServer;
 use Cloakroom\Device;
+use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\CookieScope;
 use Cloakroom\Internal\Remembered;
 use Cloakroom\Internal\Session;
@@ -81,6 +82,16 @@ final class RememberCookie
     public static function namesAt(Device $device): array
     {
         return array_values(preg_filter('/^' . self::META_PREFIX . '/', '', array_keys(array_filter($device->meta))));
+    }
+
+    /**
+     * @param list<string> $names
+     * @return list<string|int> the option META that removes the marks of these cookies
+     */
+    public static function emptyMarks(array $names): array
+    {
+        $keys = array_map(static fn (string $name): string => self::META_PREFIX . $name, $names);
+        return Connection::pairs('META', array_fill_keys($keys, ''));
     }
 
     /** Whether a device has ever had the marks of several cookies. A login with one may end another's secret. */
