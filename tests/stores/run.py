@@ -21,7 +21,8 @@ import places  # noqa: E402
 import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
-from contract import bearer, browsers, declarations, logins, pairs, phones, updates  # noqa: E402
+from contract import (  # noqa: E402
+    bearer, browsers, declarations, history, impersonation, logins, pairs, passive, phones, updates)
 from walks import suite  # noqa: E402
 
 PAGE = servers.ROOT / "docs" / "clients.md"
@@ -78,7 +79,8 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     if "drop-in" in about:
         stores["DropIn"] = {"kind": "drop-in", "client": about["drop-in"]["faults"][0]}
     for prefix, store in stores.items():
-        for base in (pairs.Pairs, logins.Logins, browsers.Browsers, updates.Updates, phones.Phones):
+        for base in (pairs.Pairs, logins.Logins, browsers.Browsers, updates.Updates, phones.Phones,
+                     impersonation.Impersonation, passive.Passive, history.History):
             found[prefix + base.__name__] = base, ours | store
     if about.get("bearer"):
         for base in (bearer.Bearer, *[bearer.BearerBrowsers, bearer.BearerPairs] * matrix.IS_FULL):

@@ -46,8 +46,13 @@ class ContractCase(unittest.TestCase):
 
 class StoreCase(ContractCase):
     @classmethod
+    def server_options(cls) -> list[str]:
+        return []
+
+    @classmethod
     def setUpClass(cls) -> None:
-        server = cls.enterClassContext(servers.cloakroom("--test-mode", "yes"))
+        server = cls.enterClassContext(
+            servers.cloakroom("--test-mode", "yes", *cls.server_options()))
         cls.server = cls.enterClassContext(contextlib.closing(server.connect()))
         cls.port = server.port
         cls.app = cls.enterClassContext(cls.start())

@@ -16,6 +16,8 @@ class Rule(enum.Enum):
     REPLACED_ID = "a replaced id starts no session"
     SENT_TWICE = "a form can be sent twice"
     LOST_REPLY = "a lost reply logs nobody out"
+    IMPERSONATION = "an impersonated session stays the impersonator's"
+    PASSIVE = "a passive request extends nothing"
 
     def __str__(self) -> str:
         return f'the rule "{self.value}"'
