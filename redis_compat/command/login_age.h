@@ -25,9 +25,15 @@ class RevokedUsers {
  public:
   /// Call it for each command in order. Returns the time from which the command's age grows.
   [[nodiscard]] TimeMs Pass(const CommandSpec& spec, Args args, TimeMs received_ms) {
-    // SESSION.REVOKEALL ns, USER.DELETE ns user, SESSION.REVOKE ns user ALL
-    if ((spec.flags & kRevokesLogins) != 0 && (args.size() < 4 || args.Is(3, "ALL")))
-      users_.emplace(args.size() < 3 ? kEveryone : args[2]);
+    // SESSION.REVOKEALL ns, USER.DELETE ns user, SESSION.REVOKE ns user ... ALL ...
+    if ((spec.flags & kRevokesLogins) != 0) {
+      bool is_all = args.size() == 3;
+      for (size_t i = 3; i < args.size(); ++i) is_all = is_all || args.Is(i, "ALL");
+      if (spec.name == "session.revokeall")
+        users_.emplace(kEveryone);
+      else if (is_all)
+        users_.emplace(args[2]);
+    }
     if (users_.empty() || spec.login == nullptr) return received_ms;
     const std::optional<LoginArgs> login = spec.login(args);
     const bool is_revoked = login && (login->user.empty() || users_.contains(login->user) ||

@@ -8,22 +8,23 @@ namespace cloakroom {
 
 // The events of the audit log, for the server and `cloakroom-cli audit`. A test compares the table
 // in docs/audit-log.md with this list.
-#define CLOAKROOM_AUDIT_EVENTS(X)   \
-  X(kLogin, "login")                \
-  X(kReauth, "reauth")              \
-  X(kResume, "resume")              \
-  X(kLoginRefused, "login_refused") \
-  X(kEnd, "end")                    \
-  X(kReuse, "reuse")                \
-  X(kUpdate, "update")              \
-  X(kBlock, "block")                \
-  X(kUnblock, "unblock")            \
-  X(kErase, "erase")                \
-  X(kBind, "bind")                  \
-  X(kWrongDevice, "wrong_device")   \
-  X(kNewAddress, "new_address")     \
-  X(kAdmin, "admin")                \
-  X(kRollback, "rollback")          \
+#define CLOAKROOM_AUDIT_EVENTS(X)    \
+  X(kLogin, "login")                 \
+  X(kReauth, "reauth")               \
+  X(kResume, "resume")               \
+  X(kImpersonation, "impersonation") \
+  X(kLoginRefused, "login_refused")  \
+  X(kEnd, "end")                     \
+  X(kReuse, "reuse")                 \
+  X(kUpdate, "update")               \
+  X(kBlock, "block")                 \
+  X(kUnblock, "unblock")             \
+  X(kErase, "erase")                 \
+  X(kBind, "bind")                   \
+  X(kWrongDevice, "wrong_device")    \
+  X(kNewAddress, "new_address")      \
+  X(kAdmin, "admin")                 \
+  X(kRollback, "rollback")           \
   X(kDropped, "dropped")
 
 #define CLOAKROOM_AUDIT_ENUMERATOR(enumerator, name) enumerator,

@@ -12,6 +12,7 @@
 #include "store/base/format.h"
 #include "store/base/log.h"
 #include "store/base/text/json_text.h"
+#include "store/op/revoker.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -206,9 +207,9 @@ void AuditLog::RecordLogin(const LoginEvent& event) {
   using enum LoginEvent::Kind;
   // The audit event for each login event, indexed by LoginEvent::Kind.
   constexpr AuditEvent kEvents[] = {
-      AuditEvent::kLogin,      AuditEvent::kReauth,      AuditEvent::kEnd,
-      AuditEvent::kEnd,        AuditEvent::kReuse,       AuditEvent::kBind,
-      AuditEvent::kNewAddress, AuditEvent::kWrongDevice, AuditEvent::kResume};
+      AuditEvent::kLogin,         AuditEvent::kReauth, AuditEvent::kEnd,  AuditEvent::kEnd,
+      AuditEvent::kImpersonation, AuditEvent::kReuse,  AuditEvent::kBind, AuditEvent::kNewAddress,
+      AuditEvent::kWrongDevice,   AuditEvent::kResume};
   // Skip kEndAll, because the command itself is already logged. A replica logs only its local
   // events. A local event without an actor comes from the dry run of a transaction.
   if (event.kind == kEndAll || shard_.loading() ||
@@ -216,13 +217,16 @@ void AuditLog::RecordLogin(const LoginEvent& event) {
     return;
   std::array<char, kHandleChars> handle;
   PutHandleText(handle.data(), event.handle);
-  Line line{kEvents[static_cast<size_t>(event.kind)],
-            event.ns,
-            event.user,
-            {handle.data(), handle.size()},
-            event.address,
-            event.reason,
-            event.by};
+  const Revoker revoker = Revoker::Read(event.by);
+  Line line{.event = kEvents[static_cast<size_t>(event.kind)],
+            .ns = event.ns,
+            .user = event.user,
+            .handle = {handle.data(), handle.size()},
+            .address = event.address,
+            .reason = event.reason,
+            .account = revoker.account,
+            .detail = revoker.detail,
+            .acting_as = event.acting_as.substr(0, kAuditedNameBytesMax)};
   // Take the address from the command's arguments, because SESSION.ROTATE updates the session's
   // metadata only after the login.
   if (event.kind != kEnd && running_ != nullptr && running_->login != nullptr)
@@ -233,7 +237,7 @@ void AuditLog::RecordLogin(const LoginEvent& event) {
   const bool has_expired = event.reason == EndCauseName(EndCause::kIdle) ||
                            event.reason == EndCauseName(EndCause::kAbsolute);
   if (event.actor != nullptr && !has_expired &&
-      (event.by.empty() || event.by == event.actor->account)) {
+      (revoker.account.empty() || revoker.account == event.actor->account)) {
     line.account = event.actor->account;
     line.client = event.actor->client;
   }
@@ -262,6 +266,8 @@ void AuditLog::Append(const Line& line) {
   AppendJsonMember(lines_, "reason", line.reason);
   AppendJsonMember(lines_, "account", line.account);
   AppendJsonMember(lines_, "client", line.client);
+  if (!line.detail.empty()) AppendJsonMember(lines_, "detail", line.detail);
+  if (!line.acting_as.empty()) AppendJsonMember(lines_, "acting_as", line.acting_as);
   if (!line.command.empty()) AppendJsonMember(lines_, "command", line.command);
   if (line.event == AuditEvent::kBlock)
     AppendJsonMember(

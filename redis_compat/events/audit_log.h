@@ -37,6 +37,8 @@ class AuditLog {
     std::string_view client{};
     std::string_view command{};
     TimeMs span_ms = 0;  // of a block; 0: until it is lifted
+    std::string_view detail{};
+    std::string_view acting_as{};
   };
 
   explicit AuditLog(const Shard& shard) : shard_(shard) {}

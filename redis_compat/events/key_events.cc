@@ -5,6 +5,7 @@
 #include "store/base/check.h"
 #include "store/base/format.h"
 #include "store/base/text/json_text.h"
+#include "store/op/revoker.h"
 
 namespace cloakroom {
 namespace {
@@ -143,14 +144,14 @@ void KeyEvents::SessionChanged(std::string_view ns, const SessionHandle& handle,
 void KeyEvents::LoginChanged(const LoginEvent& event) {
   constexpr std::string_view kKinds[] = {"login", "reauth", "end", "check"};
   if (audit_.is_open()) audit_.RecordLogin(event);
-  if (!publishes_logins_ || event.is_local() || IsMuted()) return;
+  if (!publishes_logins_ || !event.is_published() || IsMuted()) return;
   DCHECK(event.user.empty() == (event.kind == LoginEvent::Kind::kEndAll));
   std::string json = "{";
   AppendJsonMember(json, "event", kKinds[static_cast<size_t>(event.kind)]);
   AppendJsonMember(json, "user", event.user);
   AppendJsonMember(json, "handle", event.user.empty() ? "" : HandleText(event.handle));
   AppendJsonMember(json, "reason", event.reason);
-  AppendJsonMember(json, "by", event.by);
+  AppendJsonMember(json, "by", Revoker::Read(event.by).account);
   AppendFormat(json, "\"time\":{}}}",
                ToWall(event.at != 0 ? event.at : shard_.now(), shard_.wall_offset_ms()));
   channel_.assign(kSessionChannel).append(event.ns);

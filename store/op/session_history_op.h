@@ -48,7 +48,7 @@ struct EndedSession {
   std::string_view user;
   SessionHandle handle;
   EndCause cause = EndCause::kLogout;
-  std::string_view by;  // for kRevoked and kBlocked, the account that ended it
+  std::string_view by;  // an encoded Revoker; it has an account for kRevoked and kBlocked
   TimeMs created = 0;
   TimeMs seen = 0;
   TimeMs ended = 0;

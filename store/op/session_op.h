@@ -38,7 +38,7 @@ inline constexpr std::string_view kEveryUser = "";
 using StringSpan = std::span<const std::string_view>;
 
 /// Why a session ended. The numbers are logged: never reuse one. kReused is a special case of
-/// kRevoked. Ops contain kReused and the account `by` only in namespaces that keep a history.
+/// kRevoked. Ops contain kReused and `by`, an encoded Revoker, only for a history or an observer.
 enum class SessionEnd : uint8_t {
   kDestroyed = 0,
   kEvicted = 1,

@@ -70,12 +70,10 @@ std::optional<std::string> RecordOf(const Namespace& ns, const Retention& retent
     if (item.name != kDeviceMeta) {
       AppendSized(meta, item.name);
       AppendSized(meta, item.value);
-    } else if (const SessionDevice device = SessionDevice::Read(item.value); device.is_listed()) {
-      SessionDevice listed;
-      listed.addresses = device.addresses;
-      listed.is_bound = device.is_bound;
+    } else if (const std::string kept = SessionDevice::Read(item.value).EncodeForHistory();
+               !kept.empty()) {
       AppendSized(meta, item.name);
-      AppendSized(meta, listed.Encode());
+      AppendSized(meta, kept);
     }
   });
   record.tokens = tokens;

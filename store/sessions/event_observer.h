@@ -22,6 +22,10 @@ enum class SessionChange : uint8_t {
 
 /// The meta name under which session stores keep the address of the browser.
 inline constexpr std::string_view kAddressMeta = "ip";
+/// The meta name for the user whom the session's own user impersonates. Empty means nobody.
+inline constexpr std::string_view kActingAsMeta = "acting_as";
+/// The meta name for a text by which operators know the session's user, such as an email.
+inline constexpr std::string_view kUserLabelMeta = "user_label";
 
 /// Whose command has caused an event. Both members are empty if that is not known.
 struct Actor {
@@ -31,13 +35,15 @@ struct Actor {
 };
 
 /// A login, password check or end of a user's session, the end of all sessions of a namespace, or
-/// an event that only the audit log has: the reuse of a rotated token, or the use of a device.
+/// an event that only the audit log has: an impersonation, the reuse of a rotated token, or the use
+/// of a device.
 struct LoginEvent {
   enum class Kind : uint8_t {
     kLogin,
     kReauth,
     kEnd,
     kEndAll,
+    kImpersonation,
     kReuse,
     kBind,
     kNewAddress,
@@ -48,12 +54,15 @@ struct LoginEvent {
   std::string_view ns{};
   std::string_view user{};  // empty for kEndAll
   SessionHandle handle{};
-  std::string_view reason{};   // for kEnd, kEndAll and kWrongDevice
-  std::string_view by{};       // the revoking account
-  TimeMs at = 0;               // store time; 0: now
-  std::string_view address{};  // the session's kAddressMeta, unless has_own_address()
+  std::string_view reason{};     // for kEnd, kEndAll, kImpersonation and kWrongDevice
+  std::string_view by{};         // an encoded Revoker
+  TimeMs at = 0;                 // store time; 0: now
+  std::string_view address{};    // the session's kAddressMeta, unless has_own_address()
+  std::string_view acting_as{};  // the session's kActingAsMeta, or the one that it has just left
   const Actor* actor = nullptr;
 
+  /// Whether subscribers hear of it too.
+  [[nodiscard]] bool is_published() const { return kind <= Kind::kEndAll; }
   /// Whether a command reports it, on the node that runs the command. Ops report the others.
   [[nodiscard]] bool is_local() const { return kind >= Kind::kReuse; }
   [[nodiscard]] bool has_own_address() const { return kind >= Kind::kNewAddress; }

@@ -52,7 +52,7 @@ struct Revocation {
   TimeMs time = 0;
   TimeMs tombstone_until = 0;
   EndCause cause = EndCause::kRevoked;
-  std::string by{};                // the account, for the history
+  std::string by{};                // an encoded Revoker, for the history
   std::vector<uint64_t> spared{};  // serials, ascending
 };
 

@@ -164,30 +164,6 @@ void SessionWriter::ReportTokens(std::string_view keys) const {
     changes_->TokenChanged(SessionKey::FromBytes(keys));
 }
 
-void SessionWriter::ReportLogin(const SessionView& session, LoginEvent event) const {
-  if (!reports_logins()) return;
-  const Namespace& ns = sessions_.NamespaceOf(session);
-  std::string address;
-  ForEachMeta(session, *ns.names, [&address](const SessionItem& item) {
-    if (item.name == kAddressMeta) address = item.value;
-  });
-  event.ns = ns.name;
-  event.user = session.user;
-  event.handle = session.handle();
-  if (!event.has_own_address()) event.address = address;
-  event.actor = actor_;
-  ReportLogin(event);
-}
-
-void SessionWriter::ReportAuth(const Entry& entry, bool is_login, TimeMs time) const {
-  if (!reports_logins()) [[likely]]
-    return;
-  const SessionView session = sessions_.View(entry);
-  if (session.anonymous()) return;
-  ReportLogin(session, {.kind = is_login ? LoginEvent::Kind::kLogin : LoginEvent::Kind::kReauth,
-                        .at = time});
-}
-
 void SessionWriter::ReportEnd(const SessionView& session, const SessionEnding& ending) const {
   Report(session, ChangeOf(ending.reason));
   if (!reports_logins() || session.anonymous()) [[likely]]
@@ -306,6 +282,9 @@ void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
   head.abs_ms = op.abs_ms;
   head.version = op.version;
   draft_.SetItems(op);
+  const bool reports_meta = op.has_meta && reports_logins();
+  std::optional<std::string> acted_as;
+  if (reports_meta && entry != nullptr) acted_as = ActingAs(*entry).value_or("");
   const bool gets_user = entry != nullptr && new_owner;
   entry = Store(op.key, entry);
   if (gets_user) sessions_.namespaces().CountScattered(sessions_.View(*entry), +1);
@@ -313,6 +292,7 @@ void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
   if (is_event && observer_ != nullptr) [[unlikely]]
     Report(sessions_.View(*entry), change);
   if (new_owner || op.auth_at != old.auth_at) ReportAuth(*entry, new_owner, header.time_ms);
+  if (reports_meta) ReportImpersonation(*entry, acted_as);
 }
 
 void SessionWriter::Slide(const SessionSlideOp& op) {
@@ -377,7 +357,11 @@ void SessionWriter::Merge(TimeMs time, const SessionMergeOp& op) {
   const bool stays_compressed =
       was_compressed && (((op.meta.empty() || op.sets_device()) && op.fields.empty()) ||
                          SessionTable::LastUse(*entry, session, time) < time);
+  std::optional<std::string> acted_as;
+  if (!op.meta.empty() && !op.sets_device() && reports_logins())
+    acted_as = ActingAs(*entry).value_or("");
   Entry* const stored = Store(op.key, entry);
+  if (acted_as) ReportImpersonation(*stored, acted_as);
   if (stays_compressed && !stored->compressed() &&
       stored->value_size() <= CompressedTrailer::kPlainBytesMax)
     sessions_.table().Compress(op.key.ref(), stored, HeadBytes(sessions_.View(*stored), *stored),

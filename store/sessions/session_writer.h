@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -107,6 +108,12 @@ class SessionWriter {
 
   /// Reports a login or password check of the session in `entry`, if it has a user.
   void ReportAuth(const Entry& entry, bool is_login, TimeMs time) const;
+  /// The kActingAsMeta of the session in `entry`, if it has that item.
+  [[nodiscard]] std::optional<std::string> ActingAs(const Entry& entry) const;
+  /// Reports that the user of the session in `entry` has begun or ceased to impersonate somebody.
+  ///   before  whom the user has impersonated so far, or "". It is nullopt for a new session, in
+  ///           which a drop-in store marks the end of an impersonation with an empty item
+  void ReportImpersonation(const Entry& entry, const std::optional<std::string>& before) const;
   void ReportEnd(const SessionView& session, const SessionEnding& ending) const;
 
   /// Reports a change of tokens to the change observer. `keys` holds their SessionKeys.

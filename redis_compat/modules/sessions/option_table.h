@@ -142,6 +142,7 @@ enum class Joint : uint8_t { kOptional, kRequired, kOr, kAnd, kAndMaybe };
   X(ExceptHandle, except_handle, Text("EXCEPTHANDLE handle", kShown))                 \
   X(For, for_ms, Seconds("FOR seconds"))                                              \
   X(Reason, reason, Text("REASON text", kHidesAllThatFollows))                        \
+  X(Detail, detail, Text("REASON text", kShown))                                      \
   X(Ip, ip, Text("IP range", kShown))                                                 \
   X(Before, before, UnixTime("BEFORE unix-time-milliseconds"))                        \
   X(Agent, agent, Text("AGENT pattern", kShown))                                      \
@@ -152,6 +153,8 @@ enum class Joint : uint8_t { kOptional, kRequired, kOr, kAnd, kAndMaybe };
   X(Proof, proof, Text("PROOF proof", kHidden))                                       \
   X(Seen, seen_version, Number("SEEN version"))                                       \
   X(WithVersion, with_version, Flag("WITHVERSION"))                                   \
+  X(NoExtend, no_extend, Flag("NOEXTEND"))                                            \
+  X(WithTtl, with_ttl, Flag("WITHTTL"))                                               \
   X(Secret, secret, Text("SECRET secret", kHidden))                                   \
   X(Peek, peek, Flag("PEEK"))
 

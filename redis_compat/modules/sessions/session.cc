@@ -249,7 +249,7 @@ constexpr CommandSpec kSession[] = {
                                    "Ends a user's sessions, all or by handle, and counts them",
                                    SessionRevoke, kRevokeRouting),
     Dangerous(SessionRow<opt::SessionRevokeAll>(
-        "session.revokeall", 2, kRevoke | kAudited | kShowsKey, kNoKeys,
+        "session.revokeall", -2, kRevoke | kAudited | kShowsKey, kNoKeys,
         "Ends all sessions of a namespace", Limited<SessionRevokeAll>, kRevokeAllRouting)),
     Newer(Dangerous(SessionRow<opt::SessionRevokeMatch>(
               "session.revokematch", -2, kEnd | kAudited | kShowsKey, kNoKeys,
@@ -277,6 +277,10 @@ constexpr CommandSpec kSession[] = {
                                   Limited<SessionStats>, kStatsRouting),
     Newer(TokenRow<opt::SessionWhy>("session.why", -2, kReadonly | kFast, kFirstKey,
                                     "Returns the reason why a session ended", SessionWhy)),
+    Newer(TokenRow<opt::SessionExplain>("session.explain", -3, kShrink, kFirstKey,
+                                        "Records in the history why a session was logged out",
+                                        SessionExplain),
+          "0.7.0"),
     Newer(SessionRow<opt::SessionEnded>("session.ended", -3, kReadonly, kSecond,
                                         "Lists a user's ended sessions, the newest first",
                                         SessionEnded, kEndedRouting)),

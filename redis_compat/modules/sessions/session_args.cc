@@ -7,6 +7,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_shards.h"
+#include "store/op/revoker.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
 #include "store/sessions/session_space.h"
@@ -50,6 +51,20 @@ PresentedToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i,
   if (id.key == token.key) return token;
   if (ctx.client.auth.rights != nullptr) ConfineToken(ctx, id);
   return id;
+}
+
+Result<void> CheckDetail(std::string_view name, std::string_view detail) {
+  if (detail.size() <= Revoker::kDetailBytesMax) return {};
+  return Fail(Code::kOutOfRange, "{} has {} bytes, must be at most {}", name, detail.size(),
+              Revoker::kDetailBytesMax);
+}
+
+Result<std::string> RevokerOf(const CommandContext& ctx, const opt::Detail& option) {
+  Revoker revoker{ctx.client.auth.user, option.detail.value_or("")};
+  TRY_VOID(CheckDetail("REASON", revoker.detail));
+  if (option.detail && !CheckNodesSupport(ctx, "REASON needs", Feature::kRevocationReasons))
+    revoker.detail = {};
+  return revoker.Encode();
 }
 
 Result<void> CheckOwnToken(std::string_view name, std::string_view token) {

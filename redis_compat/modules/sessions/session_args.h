@@ -87,6 +87,12 @@ template <typename Arg>
 /// Parses a handle. `name` is the option to mention in the error.
 [[nodiscard]] Result<SessionHandle> HandleOf(std::string_view text, std::string_view name);
 
+/// Checks the length of the reason for a session's end. `name` is the argument to mention.
+[[nodiscard]] Result<void> CheckDetail(std::string_view name, std::string_view detail);
+/// The encoded Revoker for the client's account and the option REASON. A revocation must work while
+/// a cluster is upgraded, so the reason is left out until all nodes know it.
+[[nodiscard]] Result<std::string> RevokerOf(const CommandContext& ctx, const opt::Detail& option);
+
 /// Checks that a revocation may create the namespace `ns`. Namespaces are never freed, so a shard
 /// that is out of memory accepts only a limited number.
 [[nodiscard]] Result<void> CheckCapacityToRevoke(const CommandContext& ctx, std::string_view ns);

@@ -1,6 +1,6 @@
 // SESSION.LOAD and SAVE: commands for session stores whose framework owns the ids.
 
-#include <algorithm>
+#include <string>
 
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
@@ -45,8 +45,8 @@ Result<SaveRequest> SaveRequestOf(const CommandContext& ctx, const opt::SessionS
 }  // namespace
 
 /// SESSION.LOAD ns id [options] -> nil, or the id, the idle timeout in seconds, the milliseconds
-/// until a use would extend the session, the handle, the user, with WITHVERSION the version, and
-/// the fields with their values.
+/// until a use would extend the session, the handle, the user, with WITHVERSION the version,
+/// with WITHTTL the milliseconds left, and the fields with their values.
 Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.LOAD needs"));
   TRY(const auto& options, opt::SessionLoad::Parse(args));
@@ -68,15 +68,16 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   if (session.unread() && ctx.executor.gate().MayWrite())
     RecordFirstRead(space, opened->found, ctx.now, ctx.batch);
   const TimeMs idle_seconds = session.idle_ms / kSecondMs;
-  const TimeMs quiet_ms =
-      std::max<TimeMs>(UntilSlide(session, opened->deadline, space.PolicyOf(&ns), ctx.now), 0);
-  const size_t head_size = options.with_version ? 6 : 5;
+  const TimeLeft left = TimeLeftOf(ctx, *opened);
+  const size_t head_size = 5 + (options.with_version ? 1 : 0) + (options.with_ttl ? 1 : 0);
   if (options.joined) {
     const std::string idle = std::to_string(idle_seconds);
-    const std::string quiet = std::to_string(quiet_ms);
+    const std::string quiet = std::to_string(left.quiet);
     const std::string handle = HandleText(session.handle());
     const std::string version = std::to_string(session.version);
-    const std::string_view head[] = {id.text, idle, quiet, handle, session.user, version};
+    const std::string ttl = options.with_ttl ? std::to_string(left.ttl) : "";
+    const std::string_view head[] = {
+        id.text, idle, quiet, handle, session.user, options.with_version ? version : ttl, ttl};
     WriteJoined({head, head_size}, session, *ns.names, false, true, reply);
     return {};
   }
@@ -84,10 +85,11 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   reply.Array(head_size + size_t{2} * session.field_count);
   reply.Bulk(id.text);
   reply.Integer(idle_seconds);
-  reply.Integer(quiet_ms);
+  reply.Integer(left.quiet);
   reply.Bulk(HandleText(session.handle()));
   reply.Bulk(session.user);
   if (options.with_version) reply.Integer(session.version);
+  if (options.with_ttl) reply.Integer(left.ttl);
   WriteFields(session, *ns.names, header, reply);
   return {};
 }

@@ -1,5 +1,6 @@
-// SESSION.WHY and ENDED: the history of ended sessions.
+// SESSION.WHY, ENDED and EXPLAIN: the history of ended sessions.
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -8,6 +9,7 @@
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/base/coding.h"
+#include "store/op/revoker.h"
 #include "store/sessions/ended_sessions.h"
 
 namespace cloakroom {
@@ -21,12 +23,13 @@ void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& re
     device = SessionDevice::Read(args[1]);
     args.erase(args.begin(), args.begin() + 2);
   }
-  reply.Map(9 + DeviceEntries(device));
+  const Revoker revoker = Revoker::Read(record.by);
+  reply.Map((revoker.detail.empty() ? 9 : 10) + DeviceEntries(device));
   reply.Pair("ns", record.ns);
   reply.Pair("user", record.user);
   WriteHandle(record.handle, reply);
   reply.Pair("reason", EndCauseName(record.cause));
-  reply.Pair("by", record.by);
+  reply.Pair("by", revoker.account);
   reply.NamedInteger("created", ctx.ToWall(record.created));
   reply.NamedInteger("seen", ctx.ToWall(record.seen));
   reply.NamedInteger("ended", ctx.ToWall(record.ended));
@@ -34,6 +37,22 @@ void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& re
   reply.Map(args.size() / 2);
   for (const std::string_view arg : args) reply.Bulk(arg);
   WriteDevice(ctx, device, record.created, reply);
+  if (!revoker.detail.empty()) reply.Pair("detail", revoker.detail);
+}
+
+/// The newest history record of `token` that the client may see. With NS, `token` may also be an
+/// id from SESSION.SAVE that is stored under a key of the namespace's own.
+std::optional<std::string> FindEnded(const CommandContext& ctx, std::string_view token,
+                                     const opt::Ns& option) {
+  std::vector<SessionKey> keys = {KeyOfToken(token)};
+  if (option.ns) keys.push_back(ScopedKey(keys[0], *option.ns));
+  for (const SessionKey& key : keys) {
+    for (std::string& bytes : EndedOfToken(ctx.keys.sessions(), key, ctx.now)) {
+      const std::string_view ns = ViewEnded(bytes).ns;
+      if (ns == option.ns.value_or(ns) && CheckMayUse(ctx, ns)) return std::move(bytes);
+    }
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -43,17 +62,33 @@ void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& re
 Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionWhy::Parse(args));
   const SessionSpace& space = ctx.keys.sessions();
-  const SessionKey token = KeyOfToken(args[1]);
-  const SessionSpace::Found found = space.Find(token, ctx.now);
+  PresentedToken token(args[1]);
+  token.ns = options.ns.value_or("");
+  const SessionSpace::Found found =
+      space.Find((options.ns ? TokenOfId(space, token, ctx.now) : token).key, ctx.now);
   if (found.state == SessionSpace::TokenState::kLive && !found.view.anonymous())
     return reply.Null();
-  for (const std::string& bytes : EndedOfToken(space, token, ctx.now)) {
-    const EndedSession record = ViewEnded(bytes);
-    if ((options.ns && record.ns != *options.ns) || !CheckMayUse(ctx, record.ns)) continue;
-    WriteEnded(ctx, record, reply);
-    return {};
-  }
-  return reply.Null();
+  const std::optional<std::string> record = FindEnded(ctx, args[1], options);
+  if (!record) return reply.Null();
+  WriteEnded(ctx, ViewEnded(*record), reply);
+  return {};
+}
+
+/// SESSION.EXPLAIN token text [NS ns] -> whether the record of the token's logout has got `text` as
+/// its detail. A store learns only after a framework has destroyed an id that this was a renewal.
+Result<void> SessionExplain(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const auto& options, opt::SessionExplain::Parse(args));
+  TRY_VOID(CheckDetail("text", args[2]));
+  const std::optional<std::string> bytes = FindEnded(ctx, args[1], options);
+  if (!bytes || args[2].empty() || ctx.shard.evictor().IsStuck() ||
+      !CheckNodesSupport(ctx, "SESSION.EXPLAIN needs", Feature::kRevocationReasons))
+    return reply.Integer(0);
+  EndedSession record = ViewEnded(*bytes);
+  if (record.cause != EndCause::kLogout || !record.by.empty()) return reply.Integer(0);
+  const std::string by = Revoker{.account = {}, .detail = args[2]}.Encode();
+  record.by = by;
+  Add(ctx.batch, record);
+  return reply.Integer(1);
 }
 
 /// SESSION.ENDED ns user -> the user's ended sessions, newest first, in the format of SESSION.WHY.

@@ -139,12 +139,13 @@ Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 /// SESSION.REVOKE ns user ALL | HANDLE n handle ... [EXCEPT token | EXCEPTHANDLE handle] [NOSYNC]
-/// -> the number of sessions ended.
+/// [REASON text] -> the number of sessions ended.
 Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
   TRY(const auto& options, opt::SessionRevoke::Parse(args));
   if (!options.all && !options.handles) return Fail(Code::kInvalid, "ALL or HANDLE is required");
+  TRY(const std::string by, RevokerOf(ctx, options));
   OtherShards others(ctx, options);
   TRY(const std::optional<SessionKey> separated, others.FindSeparated(args[1], args[2]));
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
@@ -163,22 +164,22 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   if (options.except && !separated)
     except = FindNamed(ctx, args[1], args[2], *options.except, true);
   options.no_sync ? ApplyAckPolicy(ctx, args[1]) : WaitUntilFinal(ctx, args[1]);
-  const size_t ended = options.all
-                           ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch,
-                                        ctx.client.auth.user, ctx.shard.evictor().IsStuck())
-                           : RevokeHandles(space, args[1], args[2], *options.handles, except,
-                                           ctx.now, ctx.batch, ctx.client.auth.user);
+  const size_t ended = options.all ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch,
+                                                by, ctx.shard.evictor().IsStuck())
+                                   : RevokeHandles(space, args[1], args[2], *options.handles,
+                                                   except, ctx.now, ctx.batch, by);
   return ReplyEnded(ended, is_complete, reply);
 }
 
-/// SESSION.REVOKEALL ns -> the number of sessions ended.
+/// SESSION.REVOKEALL ns [REASON text] -> the number of sessions ended.
 Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
+  TRY(const auto& options, opt::SessionRevokeAll::Parse(args));
+  TRY(const std::string by, RevokerOf(ctx, options));
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], ""));
   if (AsksToConfirm(ctx, args[1], kEveryUser, reply)) return {};
   WaitUntilFinal(ctx, args[1]);
-  const uint64_t ended =
-      RevokeNamespace(ctx.keys.sessions(), args[1], ctx.now, ctx.batch, ctx.client.auth.user);
+  const uint64_t ended = RevokeNamespace(ctx.keys.sessions(), args[1], ctx.now, ctx.batch, by);
   return ReplyEnded(ended, is_complete, reply);
 }
 

@@ -8,6 +8,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
 #include "store/base/text/ip_range.h"
+#include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
 #include "store/sessions/value/session_device.h"
 #include "store/sessions/value/session_value.h"
@@ -77,6 +78,20 @@ inline void WriteJoined(StringSpan head, const SessionView& session, const Field
   for_each([&reply](std::string_view text) { reply.Bulk(text); });
 }
 
+/// What the option WITHTTL adds to a reply, in milliseconds.
+struct TimeLeft {
+  TimeMs ttl = 0;    // until the session ends
+  TimeMs quiet = 0;  // until a use would extend it
+};
+
+[[nodiscard]] inline TimeLeft TimeLeftOf(const CommandContext& ctx, const OpenedSession& opened) {
+  const SessionSpace& space = ctx.keys.sessions();
+  const SessionView& session = opened.found.view;
+  const SessionPolicy& policy = space.PolicyOf(&space.NamespaceOf(session));
+  return {opened.deadline - ctx.now,
+          std::max<TimeMs>(UntilSlide(session, opened.deadline, policy, ctx.now), 0)};
+}
+
 /// Writes the map entry "handle".
 inline void WriteHandle(const SessionHandle& handle, Reply& reply) {
   char text[kHandleChars];
@@ -86,12 +101,13 @@ inline void WriteHandle(const SessionHandle& handle, Reply& reply) {
 
 /// How many map entries WriteDevice writes.
 [[nodiscard]] inline size_t DeviceEntries(const SessionDevice& device) {
-  return device.is_listed() ? 2 : 0;
+  return (device.is_listed() ? 2 : 0) + (device.reused_at != 0 ? 1 : 0);
 }
 
-/// Writes the map entries "bound" and "addresses", if the device has either.
+/// Writes the map entries "bound" and "addresses" if the device has either, and "reused".
 inline void WriteDevice(const CommandContext& ctx, const SessionDevice& device, TimeMs created,
                         Reply& reply) {
+  if (device.reused_at != 0) reply.NamedInteger("reused", ctx.ToWall(created + device.reused_at));
   if (!device.is_listed()) return;
   reply.NamedInteger("bound", device.is_bound ? 1 : 0);
   reply.Bulk("addresses");

@@ -81,6 +81,7 @@ bool FindCheckedUsers(Args args, std::vector<size_t>& keys);
 
 // session_ended.cc: commands on the history of ended sessions
 Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply);
+Result<void> SessionExplain(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply);
 
 // session_footprints.cc: see CommandSpec::footprint

@@ -9,9 +9,9 @@ using SessionCreate = Command<"ns user", Idle, Abs, AuthAt, Or<AuthAge>, Max, Me
 using SessionAnon = Command<"ns", Idle, Abs, Meta, Fields>;
 using SessionPut =
     Command<"ns token user", Nx, Or<Xx>, Idle, Abs, AuthAt, Or<AuthAge>, IfVer, Meta, Fields>;
-using SessionGet =
-    Command<"token", FieldNames, Or<NoData>, NoTouch, IfNewer, MaxAuthAge, Or<Brief>, Or<Joined>,
-            Mark, NoReuse, NoGrace, Or<Follow>, Device, ReportOnly, From, Seen, Ns>;
+using SessionGet = Command<"token", FieldNames, Or<NoData>, NoTouch, Or<NoExtend>, IfNewer,
+                           MaxAuthAge, Or<Brief>, Or<Joined>, Mark, NoReuse, NoGrace, Or<Follow>,
+                           Device, ReportOnly, From, Seen, WithTtl, Ns>;
 using SessionSet = Command<"token", IfVer, Or<Since>, And<Unchanged>, Del, Meta, Fields, Idle, Abs,
                            Logout, Seen, Follow, Ns>;
 using SessionIncr = Command<"token field increment", Follow, Ns>;
@@ -24,7 +24,7 @@ using SessionProve = Command<"ns id", Proof, For>;
 using SessionRemember = Command<"token seconds", Secret, Ns>;
 using SessionResume = Command<"ns secret", To, Or<Peek>, Idle, Abs, Device, ReportOnly, From>;
 using SessionForget = Command<"ns secret", Keep>;
-using SessionLoad = Command<"ns id", Joined, WithVersion>;
+using SessionLoad = Command<"ns id", Joined, WithVersion, WithTtl>;
 using SessionSave = Command<"ns id", Nx, Or<Xx>, Or<IfHandle>, Replace, Restart, User, Or<Logout>,
                             AuthAt, Or<AuthAge>, Idle, Del, Meta, Fields, Order, Seen>;
 using SessionList = Command<"ns user", Cursor, Count, Current>;
@@ -33,14 +33,15 @@ using SessionUpdate =
     Command<"ns user", Required<All>, Or<Handle>, AndMaybe<IfVer>, Del, Meta, Fields>;
 using SessionScan = Command<"ns", Cursor, Count, All, Ip, Before, Agent, Meta>;
 using SessionRevoke =
-    Command<"ns user", Required<All>, Or<Handles>, Except, Or<ExceptHandle>, NoSync>;
-using SessionRevokeAll = Command<"ns">;
-using SessionRevokeMatch = Command<"ns", Cursor, Count, Ip, Before, Agent, Meta>;
+    Command<"ns user", Required<All>, Or<Handles>, Except, Or<ExceptHandle>, NoSync, Detail>;
+using SessionRevokeAll = Command<"ns", Detail>;
+using SessionRevokeMatch = Command<"ns", Cursor, Count, Ip, Before, Agent, Meta, Detail>;
 using SessionBlock = Command<"ns user", For, Reason>;
 using SessionUnblock = Command<"ns user">;
 using SessionBlocked = Command<"ns", User, Cursor, Count>;
 using SessionStats = Command<"[ns]">;
 using SessionWhy = Command<"token", Ns>;
+using SessionExplain = Command<"token text", Ns>;
 using SessionEnded = Command<"ns user", WithCut>;
 using SessionCheck = Command<"ns", Touch, Partial, Required<Users>>;
 

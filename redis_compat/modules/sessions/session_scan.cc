@@ -107,6 +107,7 @@ Result<void> SessionRevokeMatch(CommandContext& ctx, Args args, Reply& reply) {
         Code::kInvalid,
         "IP, BEFORE, AGENT or META is required. To end all sessions, use SESSION.REVOKEALL");
   TRY_VOID(CheckNodesSupport(ctx, "SESSION.REVOKEMATCH needs", Feature::kIncidents));
+  TRY(const std::string by, RevokerOf(ctx, options));
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], ""));
   if (!is_complete) return ReplyEnded(0, false, reply);
   TRY(const ScanPage page, ReadPage(ctx, args[1], options, match, ScopeOf(ctx, true)));
@@ -115,7 +116,7 @@ Result<void> SessionRevokeMatch(CommandContext& ctx, Args args, Reply& reply) {
     const SessionKey key = SessionKey::FromBytes(each.entry->key());
     TRY_VOID(AwaitOpenSlot(ctx, key));
     AddEnd(space, space.NamespaceOf(space.View(*each.entry)), key, SessionEnd::kRevoked, ctx.now,
-           ctx.batch, ctx.client.auth.user);
+           ctx.batch, by);
   }
   WaitUntilFinal(ctx, args[1]);
   reply.Array(2);

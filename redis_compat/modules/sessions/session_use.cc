@@ -1,6 +1,9 @@
 // SESSION.GET, SET, INCR, TOUCH and DESTROY: commands on one session, by its token.
 
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
+#include <optional>
 
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
@@ -33,31 +36,39 @@ void WriteWantedFields(const SessionView& session, const FieldNames& names,
   });
 }
 
-/// Writes the user, the version, and the fields with their values.
+/// Writes the user, the version, the time left if it is given, and the fields with their values.
 void WriteBriefSession(const SessionView& session, const FieldNames& names,
-                       const opt::SessionGet& options, Reply& reply) {
+                       const std::optional<TimeLeft>& left, const opt::SessionGet& options,
+                       Reply& reply) {
   const bool data = WantsData(options, session);
   const size_t header = reply.place();
-  reply.Array(2 + (data ? size_t{2} * session.field_count : 0));
+  reply.Array((left ? 4 : 2) + (data ? size_t{2} * session.field_count : 0));
   reply.Bulk(session.user);
   reply.Integer(session.version);
+  if (left) {
+    reply.Integer(left->ttl);
+    reply.Integer(left->quiet);
+  }
   if (data) WriteWantedFields(session, names, options, header, reply);
 }
 
-/// Writes the JOINED reply: the user, version, handle, number of metadata pairs, metadata and
-/// fields.
+/// Writes the JOINED reply: the user, version, handle, time left if it is given, number of
+/// metadata pairs, metadata and fields.
 void WriteJoinedSession(const SessionView& session, const FieldNames& names,
-                        const opt::SessionGet& options, Reply& reply) {
+                        const std::optional<TimeLeft>& left, const opt::SessionGet& options,
+                        Reply& reply) {
   const bool data = WantsData(options, session);
   const fmt::format_int version(session.version);
   const fmt::format_int meta_count(data ? CountClientMeta(session, names) : 0);
   char handle[kHandleChars];
   PutHandleText(handle, session.handle());
-  const std::string_view head[] = {session.user,
-                                   {version.data(), version.size()},
-                                   {handle, kHandleChars},
-                                   {meta_count.data(), meta_count.size()}};
-  WriteJoined(head, session, names, data, data, reply);
+  const fmt::format_int ttl(left ? left->ttl : 0);
+  const fmt::format_int quiet(left ? left->quiet : 0);
+  absl::InlinedVector<std::string_view, 6> head = {
+      session.user, {version.data(), version.size()}, {handle, kHandleChars}};
+  if (left) head.insert(head.end(), {{ttl.data(), ttl.size()}, {quiet.data(), quiet.size()}});
+  head.emplace_back(meta_count.data(), meta_count.size());
+  WriteJoined({head.data(), head.size()}, session, names, data, data, reply);
 }
 
 tl::unexpected<Error> Replaced(const RotatedToken& rotated, TimeMs now) {
@@ -93,7 +104,8 @@ void WriteFullSession(const CommandContext& ctx, const OpenedSession& opened, co
   const bool reauth =
       options.max_auth_age_ms && (ctx.now - session.auth_at > *options.max_auth_age_ms ||
                                   IsResumed(ctx.keys.sessions(), session));
-  reply.Map((data ? 12 : 10) + (options.mark ? 1 : 0) + (options.seen_version ? 1 : 0));
+  reply.Map((data ? 12 : 10) + (options.mark ? 1 : 0) + (options.seen_version ? 1 : 0) +
+            (options.with_ttl ? 2 : 0));
   reply.Pair("ns", ns.name);
   reply.Pair("user", session.user);
   WriteHandle(session.handle(), reply);
@@ -105,6 +117,11 @@ void WriteFullSession(const CommandContext& ctx, const OpenedSession& opened, co
   reply.NamedInteger("abs", ctx.ToWall(session.abs()));
   reply.NamedInteger("reauth", reauth ? 1 : 0);
   if (options.mark) reply.NamedInteger("mark", AuthMark(session));
+  if (options.with_ttl) {
+    const TimeLeft left = TimeLeftOf(ctx, opened);
+    reply.NamedInteger("ttl", left.ttl);
+    reply.NamedInteger("quiet", left.quiet);
+  }
   if (options.seen_version) {
     const auto updated = UpdatedFields(ctx.keys.sessions(), session, *options.seen_version);
     reply.Bulk("updated");
@@ -129,7 +146,8 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   const auto opened = OpenSession(space, token,
                                   {.slide = !options.no_touch,
                                    .may_write = ctx.executor.gate().MayWrite(),
-                                   .record_use = !ctx.client.options.no_touch},
+                                   .record_use = !ctx.client.options.no_touch,
+                                   .extend = !options.no_extend},
                                   ctx.now, ctx.batch);
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
   if (!opened) {
@@ -141,7 +159,8 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
     TRY_VOID(AwaitRecordingUse(ctx));
   const SessionView& session = opened->found.view;
   // Stores check a deadline without the data, also in the request that has created the session.
-  if (session.unread() && options.no_touch && !options.no_data && ctx.executor.gate().MayWrite())
+  if (session.unread() && (options.no_touch ? !options.no_data : options.no_extend) &&
+      ctx.executor.gate().MayWrite())
     RecordFirstRead(space, opened->found, ctx.now, ctx.batch);
   if (options.mark) TRY_VOID(AwaitDistinctMark(ctx, session));
   if (options.device_cookie || options.from) TRY_VOID(InspectDevice(ctx, options, *opened));
@@ -151,10 +170,12 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   if (opened->slid && ctx.batch.positions().size() == 1)
     ctx.extension = space.ExtensionOf(*opened->found.entry, session, ctx.now);
   const Namespace& ns = space.NamespaceOf(session);
+  std::optional<TimeLeft> left;
+  if (options.with_ttl) left = TimeLeftOf(ctx, *opened);
   if (options.brief)
-    WriteBriefSession(session, *ns.names, options, reply);
+    WriteBriefSession(session, *ns.names, left, options, reply);
   else if (options.joined)
-    WriteJoinedSession(session, *ns.names, options, reply);
+    WriteJoinedSession(session, *ns.names, left, options, reply);
   else
     WriteFullSession(ctx, *opened, ns, options, reply);
   return {};

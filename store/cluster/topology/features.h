@@ -62,6 +62,7 @@ enum class Feature : uint8_t {
   kRepeatedRotations = 12,  // the policy repeat-rotation
   kStandbyWaits = 13,       // migrations wait for standbys, whose lag the topology records
   kTimedOutDevices = 13,    // they give way to a login in another shard; SESSION.FORGET ... KEEP
+  kRevocationReasons = 13,  // the detail of a Revoker
 };
 
 /// The first release that has `feature`.

@@ -2,10 +2,13 @@
 
 #include <openssl/crypto.h>
 
+#include <algorithm>
+
 #include "store/base/base64url.h"
 #include "store/base/check.h"
 #include "store/base/hash.h"
 #include "store/operations/sessions/session_rules.h"
+#include "store/sessions/value/session_text.h"
 
 namespace cloakroom {
 namespace {
@@ -19,6 +22,31 @@ std::string DecodedId(std::string_view id) {
 }
 
 }  // namespace
+
+bool DeviceChange::FitsQuota(const SessionSpace& space, const Namespace& ns) const {
+  const SessionQuota& quota = space.PolicyOf(&ns).quota;
+  const size_t bytes = kDeviceMeta.size() + TextBytesMax(size_bytes());
+  return quota.bytes == 0 || ns.counts.bytes + bytes <= space.quotas().PartOf(quota).bytes;
+}
+
+void TraceReuse(const SessionSpace& space, const FoundSession& found, TimeMs now,
+                WriteBatch& batch) {
+  // Requests that left the browser just before a login's reply arrived are no sign of trouble.
+  constexpr TimeMs kLateRequestMs = 10 * kSecondMs;
+  const SessionView& session = found.view;
+  const bool has_logged_in_by_rotation = session.abs_start != session.created;
+  if (session.anonymous() || !space.IsOpen(found.key.slot()) ||
+      (has_logged_in_by_rotation && now < session.abs_start + kLateRequestMs))
+    return;
+  SessionDevice device = space.DeviceOf(session);
+  const TimeMs age = std::max<TimeMs>(now - session.created, 1);
+  if (device.reused_at != 0 && age < device.reused_at + kMinuteMs) return;
+  // The cluster may have nodes that misread an extension after a binding.
+  if (device.is_bound && !device.is_extended()) return;
+  device.reused_at = age;
+  const DeviceChange change(found.key, session.version, device);
+  if (change.FitsQuota(space, space.NamespaceOf(session))) Add(batch, change.op());
+}
 
 std::string NewSecret(Random& random) {
   std::string secret(SessionDevice::kSecretBytes, '\0');

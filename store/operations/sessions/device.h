@@ -24,12 +24,20 @@ class DeviceChange {
 
   [[nodiscard]] const SessionMergeOp& op() const { return op_; }
   [[nodiscard]] size_t size_bytes() const { return bytes_.size(); }
+  /// Whether the quota of `ns` has room for the whole record, without evicting anything.
+  [[nodiscard]] bool FitsQuota(const SessionSpace& space, const Namespace& ns) const;
 
  private:
   const std::string bytes_;
   const std::array<std::string_view, 2> meta_;
   const SessionMergeOp op_;
 };
+
+/// Records in a user's session that a replaced token was presented after its grace period. If the
+/// session is not used afterwards, its browser has probably missed the new token. A client that
+/// keeps presenting the token causes at most one write a minute.
+void TraceReuse(const SessionSpace& space, const FoundSession& found, TimeMs now,
+                WriteBatch& batch);
 
 /// SessionDevice::kSecretBytes random bytes.
 [[nodiscard]] std::string NewSecret(Random& random);

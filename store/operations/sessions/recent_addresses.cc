@@ -6,7 +6,6 @@
 #include "store/base/check.h"
 #include "store/base/text/ip_range.h"
 #include "store/operations/sessions/device.h"
-#include "store/sessions/value/session_text.h"
 
 namespace cloakroom {
 namespace {
@@ -23,16 +22,8 @@ bool IsDue(const SessionDevice& device, std::string_view binary, TimeMs age) {
 }
 
 std::string BinaryLoginAddress(const SessionSpace& space, const SessionView& session) {
-  std::string binary;
-  ForEachMeta(session, *space.NamespaceOf(session).names, [&binary](const SessionItem& item) {
-    if (item.name == kAddressMeta) binary = BinaryAddress(item.value);
-  });
-  return binary;
-}
-
-bool FitsQuota(const SessionSpace& space, const Namespace& ns, size_t bytes) {
-  const SessionQuota& quota = space.PolicyOf(&ns).quota;
-  return quota.bytes == 0 || ns.counts.bytes + bytes <= space.quotas().PartOf(quota).bytes;
+  const FieldNames& names = *space.NamespaceOf(session).names;
+  return BinaryAddress(FindMeta(session, names, kAddressMeta).value_or(""));
 }
 
 }  // namespace
@@ -65,7 +56,7 @@ void RecordAddress(const SessionSpace& space, const OpenedSession& opened, std::
   const DeviceChange change(opened.found.key, session.version, device);
   const Namespace& ns = space.NamespaceOf(session);
   if (change.size_bytes() > DeviceBytes(session, *ns.names).size() &&
-      !(may_grow && FitsQuota(space, ns, kDeviceMeta.size() + TextBytesMax(change.size_bytes()))))
+      !(may_grow && change.FitsQuota(space, ns)))
     return;
   Add(batch, change.op());
   if (is_new && !session.anonymous())

@@ -10,6 +10,7 @@
 #include "store/base/hash.h"
 #include "store/base/inject_bug.h"
 #include "store/operations/sessions/device.h"
+#include "store/operations/sessions/login_meta.h"
 #include "store/operations/sessions/logout_quota.h"
 #include "store/operations/sessions/quota.h"
 #include "store/operations/sessions/session_rules.h"
@@ -253,6 +254,9 @@ Result<IssuedSession> ResumeSession(const SessionSpace& space, const FoundSessio
   put.key = next;
   Add(batch, put);
   Add(batch, change.op());
+  // The secret logs its own user in, whomever the session has impersonated.
+  if (const auto meta = WithCleared(space, session, {kActingAsMeta}); !meta.empty())
+    Add(batch, SessionMergeOp{next, put.version, {}, meta, {}});
   const TimeMs abs = put.abs_start + put.abs_ms;
   return IssuedSession{
       std::move(token), put.handle, put.version, std::min(now + put.idle_ms, abs), abs, {}};

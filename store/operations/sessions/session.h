@@ -142,6 +142,7 @@ struct OpenMode {
   bool slide = false;
   bool may_write = true;   // false: add nothing to the batch, not even a revocation for token reuse
   bool record_use = true;  // with `slide`, also update the access clock that eviction uses
+  bool extend = true;      // false: with `slide`, update only that clock
 };
 /// Finds the live session of a token, and may record its use, which extends ("slides") its
 /// deadline.

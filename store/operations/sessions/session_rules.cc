@@ -176,6 +176,8 @@ FoundSession LookUp(const SessionSpace& space, const PresentedToken& token, bool
     space.CountReuse(found.view);
   else if (RecordReuse(space, found, token.ns))
     AddEnd(space, ns, found.key, SessionEnd::kReused, now, batch);
+  else
+    TraceReuse(space, found, now, batch);
   return found;
 }
 

@@ -5,6 +5,7 @@
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/operations/sessions/device.h"
+#include "store/operations/sessions/login_meta.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/quota.h"
 #include "store/operations/sessions/session.h"
@@ -77,6 +78,29 @@ class SavedFields {
   std::vector<std::string_view> changed_;
   std::vector<std::string_view> deleted_;
   bool is_merge_ = true;
+};
+
+/// The meta of a session that SESSION.SAVE writes as a whole. Empty if it stays as it is.
+class SavedMeta {
+ public:
+  /// `old` is the session whose meta is kept, or nullptr.
+  SavedMeta(const SessionSpace& space, const SessionView* old, bool logs_out, StringSpan given)
+      : all_(given.begin(), given.end()) {
+    if (old == nullptr) return;
+    if (logs_out) all_ = LogoutMeta(space, *old, given);
+    if (all_.empty()) return;
+    ForEachClientMeta(*old, *space.NamespaceOf(*old).names, [this](const SessionItem& item) {
+      texts_.emplace_back(item.name);
+      texts_.emplace_back(item.value);
+    });
+    all_.insert(all_.begin(), texts_.begin(), texts_.end());  // a later pair wins
+  }
+
+  [[nodiscard]] StringSpan all() const { return all_; }
+
+ private:
+  std::deque<std::string> texts_;
+  std::vector<std::string_view> all_;
 };
 
 /// Whether `request` is the retry of a save that ended the session but whose reply was lost.
@@ -153,8 +177,10 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id
       updates.emplace(op.key, op.version, kept);
   }
   op.by_put = op.has_fields = op.orders_fields = true;
-  op.has_meta = !request.meta.empty();
-  op.meta = request.meta;
+  const bool keeps_meta = old != nullptr && (!begins || (user.empty() && !old_user.empty()));
+  const SavedMeta meta(space, keeps_meta ? &old->view : nullptr, begins, request.meta);
+  op.has_meta = !meta.all().empty();
+  op.meta = meta.all();
   op.fields = fields;
   TRY_VOID(CheckPairs(0, op.meta, op.fields, policy));
 

@@ -1,9 +1,11 @@
 #include <algorithm>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "store/base/check.h"
 #include "store/base/number.h"
+#include "store/operations/sessions/login_meta.h"
 #include "store/operations/sessions/logout_quota.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/quota.h"
@@ -172,7 +174,7 @@ Result<OpenedSession> OpenSession(const SessionSpace& space, const PresentedToke
     opened.deadline = SlidDeadline(opened.found.view, opened.seen);
   }
   if (mode.slide && mode.record_use) RecordUseInMemory(opened.found, now);
-  if (mode.slide && mode.may_write) RecordUse(space, opened, now, batch);
+  if (mode.slide && mode.extend && mode.may_write) RecordUse(space, opened, now, batch);
   return opened;
 }
 
@@ -190,7 +192,11 @@ Result<uint32_t> SetSession(const SessionSpace& space, const PresentedToken& tok
   const Namespace& ns = space.NamespaceOf(view);
   TRY_VOID(CheckVersions(view, *ns.names, request));
   const SessionPolicy& policy = space.PolicyOf(&ns);
-  TRY(const std::optional<SessionMergeOp> merge, MergeOf(space, opened.found, request));
+  SetSessionRequest changes = request;
+  std::vector<std::string_view> logout_meta;
+  if (request.logout) [[unlikely]]
+    changes.meta = logout_meta = LogoutMeta(space, view, request.meta);
+  TRY(const std::optional<SessionMergeOp> merge, MergeOf(space, opened.found, changes));
   if (merge && policy.quota.any() && !(request.logout && space.FitsLogout(*merge))) [[unlikely]]
     TRY_VOID(FitQuota(space, {&ns, &opened.found}, *merge, now, batch));
   if (request.logout) [[unlikely]] {

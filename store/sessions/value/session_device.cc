@@ -29,6 +29,7 @@ void ReadExtension(ByteReader& in, SessionDevice& device) {
     if (in.left() == 0) {
       ByteReader last(text);
       device.skipped_at = ReadDeviceAge(last);
+      if (last.left() > 0) device.reused_at = ReadDeviceAge(last);
       return;
     }
     const SessionDevice::Update update{text, static_cast<uint32_t>(in.Varint())};
@@ -49,9 +50,10 @@ void AppendExtension(std::string& out, const SessionDevice& device) {
     AppendSized(out, update.name);
     AppendVarint(out, update.version);
   }
-  if (device.skipped_at == 0) return;
+  if (device.skipped_at == 0 && device.reused_at == 0) return;
   std::string last;
   AppendVarint(last, static_cast<uint64_t>(device.skipped_at));
+  if (device.reused_at != 0) AppendVarint(last, static_cast<uint64_t>(device.reused_at));
   AppendSized(out, last);
 }
 
@@ -74,6 +76,19 @@ SessionDevice SessionDevice::Read(std::string_view bytes) {
   }
   if (in.left() > 0) ReadExtension(in, device);
   return device;
+}
+
+std::string SessionDevice::EncodeForHistory() const {
+  if (!is_listed() && reused_at == 0) return {};
+  SessionDevice kept;
+  kept.addresses = addresses;
+  kept.is_bound = is_bound;
+  kept.reused_at = reused_at;
+  // An extension can only follow a binding, so a blank one takes the place of the secrets.
+  static constexpr char kBlank[kSecretBytes] = {};
+  const std::string_view blank(kBlank, kSecretBytes);
+  if (is_bound && kept.is_extended()) kept.binding = {blank, blank, {{{blank, 0}, {blank, 0}}}};
+  return kept.Encode();
 }
 
 std::string SessionDevice::Encode() const {

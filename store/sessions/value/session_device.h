@@ -19,7 +19,7 @@ namespace cloakroom {
 /// adjustment. Views point into the decoded bytes.
 ///
 ///   count u8 | for each address: address sized, used varint | then nothing, or one of
-///     1 u8 | binding | key                     (a history record ends after the 1)
+///     1 u8 | binding | key                     (a history record can end after the 1)
 ///     0 u8 | extension
 ///     2 u8 | binding | key sized | extension
 ///
@@ -27,7 +27,9 @@ namespace cloakroom {
 ///   extension   until varint | if that is not 0: secret_hash 16 B, sealed_at varint, sealed sized
 ///               | resumed_auth varint | updates_forgotten varint
 ///               | for each update: name sized, version varint
-///               | if it is not 0: skipped_at varint, sized. 0.6.0 drops it as an incomplete update
+///               | unless both are 0, sized together: skipped_at varint, and reused_at varint
+///               unless
+///                 that is 0. 0.6.0 drops them as an incomplete update
 struct SessionDevice {
   static constexpr size_t kAddressesMax = 5;
   static constexpr size_t kSecretBytes = 16;
@@ -67,15 +69,19 @@ struct SessionDevice {
   std::vector<Update> updates;     // oldest first
   uint32_t updates_forgotten = 0;  // the newest version that was dropped from `updates`
   TimeMs skipped_at = 0;           // when an update last skipped versions: see SkipLostVersions
+  TimeMs reused_at = 0;            // when a replaced token was last presented: see TraceReuse
 
   [[nodiscard]] bool is_extended() const {
-    return remembered || resumed_auth != 0 || !updates.empty() || updates_forgotten != 0;
+    return remembered || resumed_auth != 0 || !updates.empty() || updates_forgotten != 0 ||
+           reused_at != 0;
   }
   /// Whether a version without Feature::kRemembering would misread the session. It ignores an
   /// extension, or takes it for a part of the binding's key.
   [[nodiscard]] bool needs_remembering() const { return remembered || (is_bound && is_extended()); }
-  /// Whether listings and the history show anything of this record.
+  /// Whether listings and the history show the binding and the addresses.
   [[nodiscard]] bool is_listed() const { return is_bound || !addresses.empty(); }
+  /// The parts that a history record keeps, encoded. Empty if there are none.
+  [[nodiscard]] std::string EncodeForHistory() const;
 
   /// Decodes `bytes` as far as they are well-formed. Empty bytes give an empty record.
   [[nodiscard]] static SessionDevice Read(std::string_view bytes);

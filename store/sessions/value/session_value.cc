@@ -276,6 +276,15 @@ uint32_t CountClientMeta(const SessionView& session, const FieldNames& names) {
   return session.meta_count - (HasDevice(session, names) ? 1 : 0);
 }
 
+std::optional<std::string> FindMeta(const SessionView& session, const FieldNames& names,
+                                    std::string_view name) {
+  std::optional<std::string> value;
+  ForEachMeta(session, names, [&](const SessionItem& item) {
+    if (item.name == name) value = item.value;
+  });
+  return value;
+}
+
 std::string_view DeviceBytes(const SessionView& session, const FieldNames& names) {
   if (!HasDevice(session, names)) return {};
   // The device data is binary, so it is stored verbatim after its type code and size.

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -188,6 +189,9 @@ void ForEachField(const SessionView& session, const FieldNames& names,
 void ForEachClientMeta(const SessionView& session, const FieldNames& names,
                        FunctionRef<void(const SessionItem&)> visit);
 [[nodiscard]] uint32_t CountClientMeta(const SessionView& session, const FieldNames& names);
+/// A copy of the meta value with this name, if there is one.
+[[nodiscard]] std::optional<std::string> FindMeta(const SessionView& session,
+                                                  const FieldNames& names, std::string_view name);
 /// The value of kDeviceMeta, or "".
 [[nodiscard]] std::string_view DeviceBytes(const SessionView& session, const FieldNames& names);
 
