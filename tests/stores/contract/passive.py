@@ -14,8 +14,9 @@ class Passive(StoreCase):
         self.server.call("SESSION.POLICY", NAMESPACE, "SET", "preset", "aal2")
 
     def deadline(self) -> int:
+        """Counts from the session's creation, because advancing the clock shifts both times."""
         device, = self.devices()
-        return device["deadline"]
+        return device["deadline"] - device["created"]
 
     def commands(self, browser: Browser) -> int:
         """Counts the commands of an ordinary page that only reads."""
