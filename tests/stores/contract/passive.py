@@ -1,6 +1,6 @@
 """The rule "a passive request extends nothing", and the call that tells when a session ends."""
 
-from apps import NAMESPACE, Browser
+from apps import NAMESPACE, App, Browser
 from on_disk import wait_for
 
 from .case import StoreCase
@@ -9,6 +9,11 @@ IDLE = 3600  # seconds, under the preset aal2
 
 
 class Passive(StoreCase):
+    @classmethod
+    def start(cls) -> App:
+        return App(cls.folder, cls.port, "cloakroom", cls.client, kind=cls.kind,
+                   more={"STORE_ROLLING": "1"})
+
     def setUp(self) -> None:
         super().setUp()
         self.server.call("SESSION.POLICY", NAMESPACE, "SET", "preset", "aal2")
