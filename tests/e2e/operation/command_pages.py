@@ -33,7 +33,7 @@ SECTIONS = {
         r"SESSION\.(BLOCK|UNBLOCK|BLOCKED)": "sessions.md#blocking-users",
         r"SESSION\.(LIST|SCAN|NAMESPACES|STATS)": "sessions.md#listing-and-statistics",
         r"SESSION\.CHECK": "sessions.md#liveness-checks",
-        r"SESSION\.(WHY|ENDED)": "sessions.md#history",
+        r"SESSION\.(WHY|ENDED|EXPLAIN)": "sessions.md#history",
         r"SESSION\.POLICY": "sessions.md#policy",
         r"SESSION\.HELP": "sessions.md",
     },

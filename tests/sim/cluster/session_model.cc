@@ -149,6 +149,8 @@ std::string SessionModel::Report(const Words& args, const RespValue& reply) cons
   if (args[0] == "SESSION.ENDED")
     return WantCount(std::ssize(reply.elements), std::ssize(reasons_));
   const auto why = reasons_.find(args[1]);
+  if (args[0] == "SESSION.EXPLAIN")
+    return Unless(reply.number() == 0 || why == reasons_.end() || why->second == "logout", "0");
   if (why != reasons_.end()) return Unless(reply["reason"].text == why->second, why->second);
   // An id from before a rotation may still resolve to a history record.
   return Unless(reply.is_null() || !reasons_.empty(), "nil");

@@ -101,10 +101,11 @@ class CommandPlayer {
                               {"SESSION.DESTROY", world_.Any(ids_)},
                               {"SESSION.DESTROY", id, world_.Any(ids_)},
                               {"SESSION.REVOKE", ns, user, "ALL"},
-                              {"SESSION.REVOKE", ns, user, "ALL", "EXCEPT", id},
+                              {"SESSION.REVOKE", ns, user, "ALL", "EXCEPT", id, "REASON", number},
                               {"SESSION.LIST", ns, user},
                               {"SESSION.LIST", ns, user, "CURRENT", id},
                               {"SESSION.WHY", id},
+                              {"SESSION.EXPLAIN", id, number},
                               {"SESSION.ENDED", ns, user},
                               {world_.Chance(80) ? "SESSION.NAMESPACES" : "SESSION.HELP"},
                               {"USER.DELETE", ns, user}};
