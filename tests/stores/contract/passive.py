@@ -1,6 +1,7 @@
 """The rule "a passive request extends nothing", and the call that tells when a session ends."""
 
 from apps import NAMESPACE, App, Browser
+from cases import named
 from on_disk import wait_for
 
 from .case import StoreCase
@@ -43,7 +44,9 @@ class Passive(StoreCase):
 
     def test_passive_request_stores_nothing(self) -> None:
         def stored() -> object:
-            return self.server.call("SESSION.READ", NAMESPACE, "ana", self.devices()[0]["handle"])
+            read = named(self.server.call("SESSION.READ", NAMESPACE, "ana",
+                                          self.devices()[0]["handle"]))
+            return read["version"], read["meta"], read["fields"], self.deadline()
 
         browser = self.logged_in()
         before = stored()
