@@ -1,18 +1,31 @@
 package cloakroom
 
-// This file serves only servers before 0.6.0. They reject the options that they lack, and
+// This file serves only servers before 0.7.0. They reject the options that they lack, and
 // [Store.call] then repeats the command without them:
 //
 //	AUTHAGE                                           needs 0.5.0
 //	NOGRACE, SEEN, WITHVERSION, NOREUSE of ROTATE     need 0.6.0
+//	REASON, WITHTTL                                   need 0.7.0
 
 import (
 	"context"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
+
+// newFeature is a command or an option that a server may lack, and that a store can do without.
+// A missing one is tried again after a minute, because the server may have been upgraded.
+type newFeature struct{ missingAt atomic.Pointer[time.Time] }
+
+func (f *newFeature) noteMissing() { f.missingAt.Store(new(time.Now())) }
+
+func (f *newFeature) isWorthTrying() bool {
+	missingAt := f.missingAt.Load()
+	return missingAt == nil || time.Since(*missingAt) > time.Minute
+}
 
 var unknownOptionError = regexp.MustCompile(`^ERR (?:unknown option ')?([A-Z]+)\b`)
 

@@ -81,10 +81,10 @@ func (s *Session) joinDuplicateFromLateSession(ctx context.Context, l *login) er
 	}
 	previousID := s.id
 	values := s.values()
-	if err := s.joinDuplicate(ctx, l.user, s.derivedID(l)); err != nil {
+	if err := s.joinDuplicate(ctx, l.user, s.derivedID(l.user, l.purpose())); err != nil {
 		return err
 	}
 	s.changes = values
-	s.endPreviousSession(ctx, previousID) // No browser has its id, so after an error it just expires.
+	s.manager.destroy(ctx, previousID) // No browser has its id, so after an error it just expires.
 	return nil
 }

@@ -17,7 +17,17 @@ type DropInOptions struct {
 	// limits and blocks. The value must be a string or an integer, unless UserID is set.
 	UserKey string
 	// UserID returns the id in any other value of UserKey, such as a struct or a UUID.
-	UserID    func(value any) string
+	UserID func(value any) string
+	// ImpersonatorKey names the value that tells who acts as that user, as after "log in as". The
+	// session then stays his device. It is an id, or has the type of UserKey's value.
+	ImpersonatorKey string
+	// LabelKey names a string, such as an email, by which the console shows and finds the user. It is
+	// read when a login is saved.
+	LabelKey string
+	// Passive selects the requests that are no activity, such as polling. Their saves neither extend
+	// the session nor set its cookie, unless they change a value.
+	Passive func(*http.Request) bool
+
 	Namespace string                                // required
 	Meta      func(*http.Request) map[string]string // as in Options
 	TakeOver  *TakeOver
@@ -51,17 +61,29 @@ func NewDropIn[K comparable](client redis.UniversalClient, o DropInOptions, libr
 		client:    client,
 		namespace: o.Namespace,
 		meta:      o.Meta,
+		passive:   o.Passive,
 		takeOver:  o.TakeOver,
 		oldPrefix: library.OldPrefix,
 		encode:    d.encodeUpdate,
 	}
 	d.mustBeValid()
+	o.mustBeValid()
 	return d
+}
+
+// mustBeValid panics if an option that only the drop-in stores have is invalid.
+func (o *DropInOptions) mustBeValid() {
+	if o.UserKey == "" && (o.ImpersonatorKey != "" || o.LabelKey != "") {
+		panic("cloakroom: the options ImpersonatorKey and LabelKey need UserKey")
+	}
+	if o.UserKey != "" && o.ImpersonatorKey == o.UserKey {
+		panic("cloakroom: the option ImpersonatorKey must differ from UserKey")
+	}
 }
 
 // encodeUpdate returns the field for a value that UpdateAllDevices sets.
 func (d *DropIn[K]) encodeUpdate(key string, value any) (string, error) {
-	if key == d.options.UserKey || key == d.format.OwnKey {
+	if d.holdsUser(key) || key == d.format.OwnKey {
 		return "", fmt.Errorf("cloakroom: the key %q holds the user, or belongs to the store", key)
 	}
 	if value == nil {
@@ -80,7 +102,7 @@ func (d *DropIn[K]) Begin(ctx context.Context, r *http.Request) context.Context 
 }
 
 func (d *DropIn[K]) newRequest(r *http.Request) *dropInRequest[K] {
-	return &dropInRequest[K]{requestState: newRequestState(r), store: d}
+	return &dropInRequest[K]{requestState: d.newRequestState(r), store: d}
 }
 
 // dropInRequestOf returns the request that Begin has put into ctx. For any other context, it returns
@@ -130,11 +152,34 @@ func (d *DropIn[K]) Save(ctx context.Context, id string, fields Fields, ttl time
 
 // Destroy ends a session.
 func (d *DropIn[K]) Destroy(ctx context.Context, id string) error {
-	if id == "" {
-		return nil
-	}
 	request, _ := d.dropInRequestOf(ctx)
 	request.mu.Lock()
 	defer request.mu.Unlock()
+	request.isPassive = false
+	if id == "" {
+		return nil
+	}
 	return request.destroy(ctx, id)
+}
+
+// IsPassive reports whether the request is passive and has changed no session so far. Its saves have
+// then stored nothing, and its response needs no cookie.
+func (d *DropIn[K]) IsPassive(ctx context.Context) bool {
+	request, _ := d.dropInRequestOf(ctx)
+	request.mu.Lock()
+	defer request.mu.Unlock()
+	return request.isPassive
+}
+
+// IsExtensionDue reports whether an ordinary request has just loaded a session that a save would extend.
+func (d *DropIn[K]) IsExtensionDue(ctx context.Context) bool {
+	request, _ := d.dropInRequestOf(ctx)
+	request.mu.Lock()
+	defer request.mu.Unlock()
+	return !request.isPassive && len(request.sessions) > 0 && request.sessions[0].isExtensionDue
+}
+
+// EndsIn returns how long a session lasts if nobody saves it, or 0 if there is none.
+func (d *DropIn[K]) EndsIn(ctx context.Context, id string) (time.Duration, error) {
+	return d.endsIn(ctx, id)
 }

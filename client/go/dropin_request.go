@@ -17,8 +17,9 @@ type dropInRequest[K comparable] struct {
 // destroyed it.
 type knownSession struct {
 	storedSession
-	endedByRequest bool // this request has destroyed or revoked it
-	endedElsewhere bool // something else had ended it, such as another request's logout
+	endedByRequest bool   // this request has destroyed or revoked it
+	endedElsewhere bool   // something else had ended it, such as another request's logout
+	destroyedID    string // the id under which the request has ended its login, until the history knows why
 
 	// refresh sets these for a user's session. If the request saves that session under a new id,
 	// the copy gets both.
@@ -55,6 +56,9 @@ func (r *dropInRequest[K]) load(ctx context.Context, id string) (Fields, error) 
 		r.cookieID = id
 	}
 	session, err := r.readOrMigrate(ctx, id)
+	if err == nil && r.store.hasImpersonatorKey(session.fields) {
+		session, err = r.checkImpersonation(ctx, session)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +66,7 @@ func (r *dropInRequest[K]) load(ctx context.Context, id string) (Fields, error) 
 		return nil, nil
 	}
 	r.remember(session)
-	return session.fields, nil
+	return r.store.withoutWayBack(session.fields), nil
 }
 
 // readOrMigrate reads a session. An unknown id may still have a plain key.
@@ -83,6 +87,7 @@ func (r *dropInRequest[K]) readOrMigrate(ctx context.Context, id string) (stored
 
 // The positions of the items in the reply to SESSION.LOAD.
 const (
+	loadedQuiet   = 2
 	loadedHandle  = 3
 	loadedUser    = 4
 	loadedVersion = 5
@@ -105,6 +110,8 @@ func (d *DropIn[K]) read(ctx context.Context, id string) (storedSession, error) 
 		handle:  items[loadedHandle],
 		version: parseInt(items[loadedVersion]),
 		fields:  fieldsOf(items[loadedFields:]),
+
+		isExtensionDue: items[loadedQuiet] == "0",
 	}, nil
 }
 
@@ -124,24 +131,26 @@ func (d *DropIn[K]) refresh(ctx context.Context, session *knownSession) error {
 		return nil
 	}
 	session.concurrentChanges = d.diff(session.fields, latest.fields)
-	session.updates, err = d.readUpdates(ctx, session, latest.fields)
-	return err
+	return d.readUpdatesAndLabel(ctx, session, latest.fields)
 }
 
-// readUpdates returns those of the latest fields that UpdateAllDevices has set or removed since the
-// request read the session.
-func (d *DropIn[K]) readUpdates(ctx context.Context, session *knownSession, latest Fields) (Fields, error) {
-	reply, err := d.call(ctx, "SESSION.GET", session.id, "NODATA", "NOTOUCH",
+// readUpdatesAndLabel learns what SESSION.LOAD does not tell: which of the latest fields
+// UpdateAllDevices has set or removed since the request read the session, and the session's label.
+func (d *DropIn[K]) readUpdatesAndLabel(ctx context.Context, session *knownSession, latest Fields) error {
+	// NODATA would leave out the meta too, so this asks for one field.
+	reply, err := d.call(ctx, "SESSION.GET", session.id, "FIELDS", 1, d.options.UserKey, "NOTOUCH",
 		optional{"SEEN", session.version}, "NS", d.namespace)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	updates := Fields{}
-	for _, item := range asList(asMap(reply)["updated"]) {
+	details := asMap(reply)
+	session.label = asString(asMap(details["meta"])[labelMeta])
+	session.updates = Fields{}
+	for _, item := range asList(details["updated"]) {
 		name := asString(item)
-		updates[name] = latest[name]
+		session.updates[name] = latest[name]
 	}
-	return updates, nil
+	return nil
 }
 
 // destroy ends a session. That is a logout, or the first half of a renewal or login.
@@ -164,6 +173,9 @@ func (r *dropInRequest[K]) destroy(ctx context.Context, id string) error {
 	}
 	if !wasAlive && !session.endedByRequest {
 		session.endedElsewhere = true // Another request's logout came between the two commands.
+	}
+	if wasAlive && !session.endedElsewhere && session.user != "" {
+		session.destroyedID = id
 	}
 	r.markEndedByRequest(session)
 	session.id = "" // A save under the same id begins a new session.

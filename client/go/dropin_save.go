@@ -7,6 +7,7 @@ package cloakroom
 // that: see sendSave. Under a new id, as after a renewal, undoesLogout does.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -15,12 +16,14 @@ import (
 
 // pendingSave is a save that has yet to be sent.
 type pendingSave struct {
-	id      string
-	ttl     time.Duration
-	fields  Fields        // all that the library wants the session to have
-	user    string        // who is logged in after the save, or ""
-	base    *knownSession // the session as the request knows it, or nil if the id is new to it
-	changes Fields        // what the command sets and deletes
+	id       string
+	ttl      time.Duration
+	fields   Fields        // all that the library wants the session to have
+	user     string        // the session's owner after the save, or ""
+	actingAs string        // whom he impersonates then, or ""
+	base     *knownSession // the session as the request knows it, or nil if the id is new to it
+	changes  Fields        // what the command sets and deletes
+	isStored bool          // whether the server has accepted the command
 }
 
 // saveKind tells what a save does to its session.
@@ -33,20 +36,47 @@ const (
 	saveEndLogin                 // the user logs out, or another takes her place
 )
 
-// save decides what kind of save the library has asked for, and sends it.
+// save finds out who is logged in and what has changed, and stores that.
 func (r *dropInRequest[K]) save(ctx context.Context, id string, fields Fields, ttl time.Duration) error {
 	d := r.store
-	fields = r.restoreLongID(id, fields)
-	user, err := d.UserOf(fields)
+	fields = d.withoutWayBack(r.keepFirstImpersonator(id, r.restoreLongID(id, fields)))
+	user, actingAs, err := d.identify(fields)
 	if err != nil {
 		return err
 	}
-	save := &pendingSave{id: id, ttl: ttl, fields: fields, user: user, base: r.findID(id)}
+	save := &pendingSave{id: id, ttl: ttl, fields: fields, user: user, actingAs: actingAs, base: r.findID(id)}
 	if save.base != nil {
-		save.changes = d.diff(save.base.fields, fields)
+		save.changes = d.ownChanges(save.base, save)
 	}
+	if r.isPassive && !d.changesValues(save) {
+		return nil // See the rule "a passive request extends nothing".
+	}
+	r.isPassive = false
+	if actingAs != "" && r.predecessorOf(save) == nil {
+		return errForeignImpersonator
+	}
+	return r.send(ctx, save)
+}
 
-	kind := d.classifySave(save)
+// changesValues reports whether a save has anything to store, other than the library's own key in a
+// new session.
+func (d *DropIn[K]) changesValues(save *pendingSave) bool {
+	if save.base == nil {
+		return len(save.fields.with(Fields{d.format.OwnKey: ""})) > 0
+	}
+	return len(save.changes) > 0 || d.changesUser(save)
+}
+
+// predecessorOf returns the session of the same owner that a save continues, or nil.
+func (r *dropInRequest[K]) predecessorOf(save *pendingSave) *knownSession {
+	return r.find(func(session *storedSession) bool {
+		return save.user != "" && session.user == save.user && (save.base == nil || session.id == save.id)
+	})
+}
+
+// send decides what kind of save the library has asked for, and sends it.
+func (r *dropInRequest[K]) send(ctx context.Context, save *pendingSave) error {
+	kind := r.store.classifySave(save)
 	switch kind {
 	case saveCreate:
 		return r.create(ctx, save)
@@ -80,12 +110,13 @@ func (d *DropIn[K]) changesUser(save *pendingSave) bool {
 	if save.user == save.base.user {
 		return false
 	}
-	key := d.options.UserKey
-	if _, isChanged := save.changes[key]; isChanged {
-		return true
+	for key := range save.changes {
+		if d.holdsUser(key) {
+			return true
+		}
 	}
 	// Two long ids can decode to the same float64, and diff then sees no change.
-	return save.base.user != "" && longIDOf(save.fields[key]) != ""
+	return save.base.user != "" && longIDOf(save.fields[d.options.UserKey]) != ""
 }
 
 // merge sends only the changed fields: see the rule "saves merge". With SEEN, the server skips those
@@ -93,13 +124,14 @@ func (d *DropIn[K]) changesUser(save *pendingSave) bool {
 // stays".
 func (r *dropInRequest[K]) merge(ctx context.Context, save *pendingSave) error {
 	save.user = save.base.user
-	return r.sendSave(ctx, save, optional{"SEEN", max(save.base.version, 1)})
+	meta := loginMeta{actingAs: save.base.actingAs}.changesTo(loginMeta{actingAs: save.actingAs})
+	return r.sendSave(ctx, save, metaOption(meta), optional{"SEEN", max(save.base.version, 1)})
 }
 
 // logIn gives an anonymous session its user, and merges the changed fields.
 func (r *dropInRequest[K]) logIn(ctx context.Context, save *pendingSave) error {
 	invariant(save.user != "", "a login has a user")
-	options := []any{r.userOption(save.user), r.authAgeOption(save.user)}
+	options := []any{r.userOption(save.user, r.store.metaChangesOf(save)), r.authAgeOption(save.user)}
 	if save.base.version == createdVersion {
 		// The policy strict-login refuses a login that keeps its id, which somebody may have
 		// planted. No browser has had this id yet, and RESTART tells the server so.
@@ -116,7 +148,23 @@ func (r *dropInRequest[K]) endLogin(ctx context.Context, save *pendingSave) erro
 		return err
 	}
 	save.changes = save.fields
-	return r.sendSave(ctx, save, r.userOption(save.user), r.authAgeOption(save.user), "REPLACE")
+	err := r.sendSave(ctx, save, r.userOption(save.user, r.store.metaChangesOf(save)),
+		r.authAgeOption(save.user), "REPLACE")
+	if save.isStored && save.user != "" {
+		r.store.explainLogout(ctx, save.id, replacedByLogin)
+	}
+	return err
+}
+
+// metaChangesOf returns the meta for a save that changes the user under the same id. It empties that
+// of the login which ends, because a server before 0.7.0 would keep it.
+func (d *DropIn[K]) metaChangesOf(save *pendingSave) []any {
+	next := d.metaOfLogin(save.fields, save.user, save.actingAs)
+	previous := loginMeta{actingAs: save.base.actingAs}
+	if next.label == "" && save.base.user != "" {
+		previous.label = d.labelIn(save.base.fields)
+	}
+	return previous.changesTo(next)
 }
 
 // create stores a session under an id that the request has not read. If the request has known other
@@ -142,7 +190,44 @@ func (r *dropInRequest[K]) create(ctx context.Context, save *pendingSave) error 
 		save.user = ""
 		return r.sendSave(ctx, save, optional{"SEEN", 1})
 	}
-	return r.sendSave(ctx, save, r.userOption(save.user), r.authAgeOption(save.user))
+	_, save.actingAs, _ = d.identify(fields) // Another request may have entered or left meanwhile.
+	err := r.sendSave(ctx, save, r.userOption(save.user, r.metaOfNewSession(save)), r.authAgeOption(save.user))
+	if save.isStored {
+		r.explainDestroyed(ctx, save.user)
+	}
+	return err
+}
+
+// metaOfNewSession returns the meta for a user's save under a new id. A renewal keeps the label, and
+// one that leaves an impersonation says so for the audit log.
+func (r *dropInRequest[K]) metaOfNewSession(save *pendingSave) []any {
+	next := r.store.metaOfLogin(save.fields, save.user, save.actingAs)
+	predecessor := r.predecessorOf(save)
+	if predecessor == nil {
+		return loginMeta{}.changesTo(next)
+	}
+	if predecessor.isImpersonated() && save.actingAs == "" {
+		// LabelKey may still describe the customer.
+		return loginMeta{actingAs: predecessor.actingAs}.changesTo(loginMeta{label: predecessor.label})
+	}
+	next.label = cmp.Or(predecessor.label, next.label)
+	return loginMeta{}.changesTo(next)
+}
+
+// explainDestroyed tells the history that the logins which the request has destroyed were no
+// logouts, now that a new session of this user has taken their place.
+func (r *dropInRequest[K]) explainDestroyed(ctx context.Context, user string) {
+	for _, session := range r.sessions {
+		if session.destroyedID == "" {
+			continue
+		}
+		detail := replacedByLogin
+		if session.user == user {
+			detail = replacedByRenewal
+		}
+		r.store.explainLogout(ctx, session.destroyedID, detail)
+		session.destroyedID = ""
+	}
 }
 
 // undoesLogout reports whether a new session would continue a login that something else has ended.
@@ -150,8 +235,10 @@ func (r *dropInRequest[K]) create(ctx context.Context, save *pendingSave) error 
 // A request reads Ana's session, and another one logs her out. The first request then renews the id,
 // so the library saves its copy of the values, with Ana in them, under a new id. The store cannot
 // tell that from a login after a password check, unless the application has called BeginLogin.
+// An impersonation is never such a login.
 func (r *dropInRequest[K]) undoesLogout(save *pendingSave, previous *knownSession) bool {
-	if !previous.endedElsewhere || r.hasBegunLogin {
+	isLogin := r.hasBegunLogin && save.actingAs == ""
+	if !previous.endedElsewhere || isLogin {
 		return false
 	}
 	d := r.store
@@ -174,18 +261,18 @@ func (d *DropIn[K]) applyConcurrentChanges(fields Fields, save *pendingSave, pre
 	if previous.user != save.user || previous.concurrentChanges == nil {
 		return
 	}
-	ownChanges := d.diff(previous.fields, save.fields)
 	fields.apply(previous.concurrentChanges)
-	fields.apply(ownChanges)
+	fields.apply(d.ownChanges(previous, save))
 	fields.apply(previous.updates)
 }
 
-// userOption returns the options of SESSION.SAVE that set the user, or for "" remove her.
-func (r *dropInRequest[K]) userOption(user string) []any {
+// userOption returns the options of SESSION.SAVE that set the user, or for "" remove her. They
+// also set the names and values in meta.
+func (r *dropInRequest[K]) userOption(user string, meta []any) []any {
 	if user == "" {
-		return []any{"LOGOUT"}
+		return []any{"LOGOUT", metaOption(meta)}
 	}
-	return []any{"USER", user, r.store.metaOption(r.httpRequest)}
+	return []any{"USER", user, metaOption(append(meta, r.store.deviceMeta(r.httpRequest)...))}
 }
 
 // sendSave sends SESSION.SAVE with the changes, and remembers the result for the next save.
@@ -225,18 +312,21 @@ func (r *dropInRequest[K]) sendSave(ctx context.Context, save *pendingSave, opti
 		return nil
 	}
 
+	save.isStored = true
 	handle := asString(asList(reply)[1])
 	if save.base == nil {
 		r.remember(storedSession{
-			id:      save.id,
-			user:    save.user,
-			handle:  handle,
-			version: createdVersion,
-			fields:  save.fields,
+			id:        save.id,
+			user:      save.user,
+			handle:    handle,
+			version:   createdVersion,
+			fields:    save.fields,
+			loginMeta: loginMeta{actingAs: save.actingAs},
 		})
 		return nil
 	}
 	save.base.user = save.user
+	save.base.actingAs = save.actingAs
 	save.base.handle = handle
 	save.base.fields = save.fields
 	return nil

@@ -18,16 +18,34 @@ import (
 // UserOf returns who is logged in according to a session's fields, or "".
 func (d *DropIn[K]) UserOf(fields Fields) (string, error) {
 	key := d.options.UserKey
-	values, err := d.Join(Fields{key: fields[key]})
-	value := values[any(key).(K)]
-	if value == nil || key == "" {
+	value, err := d.valueOf(fields, key)
+	if value == nil {
 		return "", err
 	}
 	if d.options.UserID != nil {
 		return d.options.UserID(value), nil
 	}
+	return exactUserID(value, fields[key])
+}
+
+// valueOf decodes the value of a key that an option names. Without that option, it returns nil.
+func (d *DropIn[K]) valueOf(fields Fields, key string) (any, error) {
+	if key == "" {
+		return nil, nil
+	}
+	values, err := d.Join(Fields{key: fields[key]})
+	return values[any(key).(K)], err
+}
+
+// holdsUser reports whether a key is UserKey or ImpersonatorKey.
+func (d *DropIn[K]) holdsUser(key string) bool {
+	return key != "" && (key == d.options.UserKey || key == d.options.ImpersonatorKey)
+}
+
+// exactUserID is userID for the value of a field that may have a long id.
+func exactUserID(value any, field string) (string, error) {
 	if _, mayBeRounded := value.(float64); mayBeRounded {
-		if exact := longIDOf(fields[key]); exact != "" {
+		if exact := longIDOf(field); exact != "" {
 			return exact, nil
 		}
 	}
@@ -57,7 +75,7 @@ var longInteger = regexp.MustCompile(`^-?\d{16,}$`)
 
 // longID returns the LongID for a key and its value, or "" if they need none.
 func (d *DropIn[K]) longID(key string, value any) string {
-	if d.format.IsGob || key != d.options.UserKey {
+	if d.format.IsGob || !d.holdsUser(key) {
 		return ""
 	}
 	if _, mayBeRounded := value.(float64); mayBeRounded {

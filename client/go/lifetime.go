@@ -119,10 +119,57 @@ func (s *Session) readBackLogin(ctx context.Context) (leftMillis int64, err erro
 	return asInt(reply["deadline"]) - asInt(reply["seen"]), err
 }
 
+// EndsIn returns how long the session lasts if nobody uses it, or 0 if there is none. It does not
+// extend the session, so a request of [Options.Passive] can warn of the logout.
+func (s *Session) EndsIn(ctx context.Context) (time.Duration, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	left, err := s.manager.endsIn(ctx, s.id)
+	l := s.lifetime()
+	willExtendCookie := !s.isPassive && s.isCookieStale(l)
+	if !l.isPersistent || s.isBearer || willExtendCookie {
+		return left, err
+	}
+	// The cookie can end first. If it should have ended already, this client does not let it.
+	cookieEnd := time.UnixMilli(l.SentAt + l.cookieSeconds()*1000)
+	if cookieLeft := cookieEnd.Sub(s.manager.options.Now()); cookieLeft > 0 {
+		return min(left, cookieLeft), err
+	}
+	return left, err
+}
+
+// endsIn asks the server when the session with this id times out. It returns 0 if there is none.
+func (s *Store) endsIn(ctx context.Context, id string) (time.Duration, error) {
+	if id == "" {
+		return 0, nil
+	}
+	options := []any{"NODATA", "NOTOUCH", noReuse}
+	asksForTTL := s.withTTL.isWorthTrying()
+	if asksForTTL {
+		options = append(options, optional{"WITHTTL"})
+	}
+	reply, err := s.call(ctx, "SESSION.GET", id, options, "NS", s.namespace)
+	if hasCode(err, "REPLACED") {
+		return 0, nil
+	}
+	if reply == nil {
+		return 0, err
+	}
+	session := asMap(reply)
+	if ttl, ok := session["ttl"]; ok {
+		return time.Duration(asInt(ttl)) * time.Millisecond, nil
+	}
+	if asksForTTL {
+		s.withTTL.noteMissing()
+	}
+	// The session lives, even if the local clock is ahead of its deadline.
+	return max(time.Until(asTime(session["deadline"])), time.Millisecond), nil
+}
+
 // extendCookie lets the response send the cookie again, if that is due. It ignores a failure,
 // because the next request tries again.
 func (s *Session) extendCookie(ctx context.Context) {
-	if s.id == "" || s.mustSendCookie {
+	if s.id == "" || s.mustSendCookie || s.isPassive {
 		return
 	}
 	l := s.lifetime()

@@ -3,6 +3,7 @@ package cloakroom
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 )
@@ -80,7 +81,11 @@ func (s *Session) load(ctx context.Context) error {
 // readOrMigrate reads one of the cookie's ids. An unknown one may still have a plain key.
 func (s *Session) readOrMigrate(ctx context.Context, id string) (lookup, error) {
 	m := s.manager
-	found, err := m.read(ctx, id, noReuse)
+	options := []any{noReuse}
+	if s.isPassive {
+		options = append(options, "NOTOUCH")
+	}
+	found, err := m.read(ctx, id, options...)
 	if err != nil {
 		return lookup{}, err
 	}
@@ -90,7 +95,7 @@ func (s *Session) readOrMigrate(ctx context.Context, id string) (lookup, error) 
 	if err := m.migrate(ctx, id, s.migrationCommand); err != nil {
 		return lookup{}, err
 	}
-	return m.read(ctx, id, noReuse)
+	return m.read(ctx, id, options...)
 }
 
 // read looks an id up. With NOGRACE, a superseded id opens no session: see the rule "a renewal
@@ -118,14 +123,23 @@ func (m *Manager) read(ctx context.Context, id string, options ...any) (lookup, 
 // handle, the number of meta pairs, those pairs, and the fields.
 func parseSession(id string, reply any) storedSession {
 	items := splitJoined(reply)
-	metaCount := parseInt(items[3])
-	return storedSession{
+	metaEnd := 4 + 2*parseInt(items[3])
+	session := storedSession{
 		id:      id,
 		user:    items[0],
 		version: parseInt(items[1]),
 		handle:  items[2],
-		fields:  fieldsOf(items[4+2*metaCount:]),
+		fields:  fieldsOf(items[metaEnd:]),
 	}
+	for pair := range slices.Chunk(items[4:metaEnd], 2) {
+		switch pair[0] {
+		case actingAsMeta:
+			session.actingAs = pair[1]
+		case labelMeta:
+			session.label = pair[1]
+		}
+	}
+	return session
 }
 
 // replacedAgo returns the milliseconds in the error "REPLACED <ms>". Other errors give 0.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 )
 
@@ -21,9 +22,10 @@ import (
 // A login that is refused or fails discards the unsaved changes, so that the old id never gains
 // them. Call [Session.Save] first for those that must stay, such as a count of attempts.
 func (s *Session) Login(ctx context.Context, user string) error {
+	label := s.manager.labelOf(ctx, user)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.logIn(ctx, &login{user: user, lifetime: s.manager.defaultLifetime()})
+	return s.logIn(ctx, &login{user: user, label: label, lifetime: s.manager.defaultLifetime()})
 }
 
 // LoginFor is like [Session.Login] with another lifetime, as for "remember me".
@@ -31,33 +33,50 @@ func (s *Session) LoginFor(ctx context.Context, user string, d time.Duration) er
 	if d < time.Second {
 		return fmt.Errorf("cloakroom: the lifetime is %v, and must be at least 1s", d)
 	}
+	label := s.manager.labelOf(ctx, user)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.logIn(ctx, &login{user: user, lifetime: lifetime{MaxAge: seconds(d), isPersistent: true}})
+	return s.logIn(ctx, &login{user: user, label: label, lifetime: lifetime{MaxAge: seconds(d), isPersistent: true}})
 }
 
 // Reauth logs the current user in again, and keeps the device, the values and the lifetime. Call it
 // after a second factor, and then store the privilege: no old cookie gains it. After a logout, it
-// gives [ErrNoSession].
+// gives [ErrNoSession]. During an impersonation, it only replaces the id.
 func (s *Session) Reauth(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.user == "" {
 		return ErrNoSession
 	}
-	return s.logIn(ctx, &login{user: s.user, lifetime: s.lifetime(), isReauth: true})
+	if s.isImpersonated() {
+		return s.actAs(ctx, s.actingAs) // The impersonator has proved nothing.
+	}
+	return s.logIn(ctx, &login{user: s.user, label: s.label, lifetime: s.lifetime(), isReauth: true})
 }
 
 // login is a login that is being stored.
 type login struct {
 	user     string
+	label    string
 	lifetime lifetime
 	isReauth bool
 
 	// logIn fills these in, for whichever step stores the login.
 	lifetimeChanges Fields
-	options         []any // META and IDLE
+	deviceMeta      []any
 }
+
+// options returns the options META and IDLE, for a session that has had the previous meta.
+func (l *login) options(previous loginMeta) []any {
+	options := metaOption(append(previous.changesTo(loginMeta{label: l.label}), l.deviceMeta...))
+	if l.lifetime.MaxAge > 0 {
+		options = append(options, "IDLE", l.lifetime.MaxAge)
+	}
+	return options
+}
+
+// purpose is part of the login's derived id.
+func (l *login) purpose() string { return strconv.FormatBool(l.isReauth) }
 
 // logIn stores a login, and makes it the request's session.
 //
@@ -72,10 +91,7 @@ func (s *Session) logIn(ctx context.Context, l *login) error {
 		return ErrNoCookie
 	}
 	l.lifetimeChanges = s.manager.lifetimeChanges(l.lifetime)
-	l.options = s.manager.metaOption(s.httpRequest)
-	if l.lifetime.MaxAge > 0 {
-		l.options = append(l.options, "IDLE", l.lifetime.MaxAge)
-	}
+	l.deviceMeta = s.manager.deviceMeta(s.httpRequest)
 
 	if err := s.storeLogin(ctx, l); err != nil {
 		s.discardChanges()
@@ -83,6 +99,7 @@ func (s *Session) logIn(ctx context.Context, l *login) error {
 	}
 	invariant(s.id != "" && s.mustSendCookie, "a login has an id that the response will send")
 	s.user = l.user
+	s.loginMeta = loginMeta{label: l.label}
 	s.hasLateSession = false
 	s.markAnonymousLogin(ctx, l)
 	// The user is logged in from here on, and an error does not undo that.
@@ -99,7 +116,7 @@ func (s *Session) storeLogin(ctx context.Context, l *login) error {
 			return err
 		}
 	}
-	newID, isDerived := s.chooseLoginID(l)
+	newID, isDerived := s.chooseID(l.user, l.purpose())
 
 	isOtherUser := s.user != "" && s.user != l.user
 	if s.id != "" && !isOtherUser {
@@ -117,36 +134,37 @@ func (s *Session) storeLogin(ctx context.Context, l *login) error {
 	return s.startNewSession(ctx, l)
 }
 
-// chooseLoginID returns the derived id if there can be a duplicate login, or else a random id.
+// chooseID returns the derived id if there can be a duplicate request, or else a random id.
 //
 // A double click sends the login form twice with the same cookie id. Both requests compute the same
 // new id from it, so the browser is logged in as one device, whichever response it keeps. Nobody
 // can compute that id without the secret. See the rule "a form can be sent twice".
-func (s *Session) chooseLoginID(l *login) (id string, isDerived bool) {
+func (s *Session) chooseID(user, purpose string) (id string, isDerived bool) {
 	hasIssuedID := s.id != "" && s.id != s.cookieID
 	if !s.canDeriveID() || hasIssuedID {
-		return randomID(l.user), false
+		return randomID(user), false
 	}
-	return s.derivedID(l), true
+	return s.derivedID(user, purpose), true
 }
 
 func (s *Session) canDeriveID() bool {
 	return len(s.manager.options.Secret) > 0 && s.cookieID != ""
 }
 
-// derivedID returns the id that all requests with this cookie id and this form compute.
-func (s *Session) derivedID(l *login) string {
-	form := []string{s.manager.namespace, s.cookieID, l.user, s.httpRequest.Method, s.httpRequest.URL.Path}
+// derivedID returns the id that all requests with this cookie id and this form compute. The purpose
+// keeps the ids of a login, a Reauth and an impersonation apart.
+func (s *Session) derivedID(user, purpose string) string {
+	form := []string{s.manager.namespace, s.cookieID, user, s.httpRequest.Method, s.httpRequest.URL.Path}
 	mac := hmac.New(sha256.New, s.manager.options.Secret)
-	fmt.Fprintf(mac, "%q %t", form, l.isReauth)
-	return placedID(l.user, string(mac.Sum(nil)))
+	fmt.Fprintf(mac, "%q %s", form, purpose)
+	return placedID(user, string(mac.Sum(nil)))
 }
 
 // rotateSession logs the request's own session in under newID. The old id gets no grace period: see
 // the rule "a login ends all earlier ids". The second of two duplicate logins gets ErrNoSession:
 // see noReuse.
 func (s *Session) rotateSession(ctx context.Context, l *login, newID string) error {
-	options := []any{"USER", l.user, l.options, noReuse}
+	options := []any{"USER", l.user, l.options(s.loginMeta), noReuse}
 	// A password change ends the user's other devices, and then logs in again. If that form is sent
 	// twice, the duplicate's revocation may follow this request's, and AUTHAGE would refuse this
 	// login. It is not needed then: a revocation from elsewhere would end the session itself.
@@ -304,9 +322,12 @@ func (s *Session) replaceOtherUser(ctx context.Context, l *login) error {
 	return s.endPreviousSession(ctx, previousID)
 }
 
-// endPreviousSession ends the session that the request had before its login.
+// endPreviousSession ends the user's session that the request had before its login.
 func (s *Session) endPreviousSession(ctx context.Context, id string) error {
-	_, err := s.manager.destroy(ctx, id)
+	hasEnded, err := s.manager.destroy(ctx, id)
+	if hasEnded {
+		s.manager.explainLogout(ctx, id, replacedByLogin)
+	}
 	return err
 }
 
@@ -316,7 +337,7 @@ func (s *Session) putLogin(ctx context.Context, l *login, values Fields) error {
 	m := s.manager
 	id := randomID(l.user)
 	fields := values.with(l.lifetimeChanges)
-	_, err := m.call(ctx, "SESSION.PUT", m.namespace, id, l.user, "NX", l.options,
+	_, err := m.call(ctx, "SESSION.PUT", m.namespace, id, l.user, "NX", l.options(loginMeta{}),
 		s.authAgeOption(l.user), fields.options())
 	if err != nil {
 		s.keepUnconfirmedID(id, err)

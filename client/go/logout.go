@@ -72,7 +72,8 @@ func (s *Session) RemoveUser(ctx context.Context) error {
 	if err := s.manager.deleteOldKey(ctx, s.id); err != nil {
 		return err
 	}
-	version, err := s.writeChanges(ctx, "LOGOUT", "IDLE", s.lifetime().cookieSeconds(), "ABS", secondsMax)
+	version, err := s.writeChanges(ctx, "LOGOUT", "IDLE", s.lifetime().cookieSeconds(), "ABS", secondsMax,
+		metaOption(s.changesTo(loginMeta{}))) // A server before 0.7.0 would keep that meta.
 	if errors.Is(err, ErrNoSession) {
 		return s.finishRefusedRemoval(ctx)
 	}
@@ -80,6 +81,7 @@ func (s *Session) RemoveUser(ctx context.Context) error {
 		return err
 	}
 	s.user = ""
+	s.loginMeta = loginMeta{}
 	s.version = version
 	return nil
 }
@@ -99,6 +101,7 @@ func (s *Session) finishRefusedRemoval(ctx context.Context) error {
 		return s.logOut(ctx)
 	}
 	s.user = ""
+	s.loginMeta = found.session.loginMeta
 	s.version = found.session.version
 	return nil
 }

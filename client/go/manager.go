@@ -36,6 +36,12 @@ type Options struct {
 	Bearer bool
 	// Meta describes a login's device. The default has "agent", and "ip" from RemoteAddr.
 	Meta func(*http.Request) map[string]string
+	// Label returns the text by which the console shows and finds a user, such as her email. It is
+	// called at a login. If it fails, that is logged, and the login has no label.
+	Label func(ctx context.Context, user string) (string, error)
+	// Passive selects the requests that are no activity, such as polling. They see the session, but
+	// extend neither it nor its cookie, unless they change it. It is called before the session is read.
+	Passive func(*http.Request) bool
 	// ErrorFunc responds if a session cannot be loaded or saved. The default logs, and sends status 500.
 	ErrorFunc func(http.ResponseWriter, *http.Request, error)
 	// Now is the clock that tells when to extend a cookie. Only tests need to set it.
@@ -90,6 +96,7 @@ func New(client redis.UniversalClient, o Options) *Manager {
 		client:    client,
 		namespace: o.Namespace,
 		meta:      o.Meta,
+		passive:   o.Passive,
 		takeOver:  o.TakeOver,
 		oldPrefix: "scs:session:",
 		encode:    encodeJSON,
@@ -113,7 +120,7 @@ func From(ctx context.Context) *Session {
 // the response's headers are sent. Later changes are saved when next returns.
 func (m *Manager) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		session := &Session{requestState: newRequestState(r), manager: m, changes: Fields{}}
+		session := &Session{requestState: m.newRequestState(r), manager: m, changes: Fields{}}
 		w.Header().Add("Vary", "Cookie")
 		if m.options.Bearer {
 			w.Header().Add("Vary", "Authorization")

@@ -65,7 +65,7 @@ type oldSession struct {
 
 // migrate moves a session out of its plain key, if there is one that has not migrated before.
 // convert returns the command that stores it. Read the session afterwards.
-func (s *Store) migrate(ctx context.Context, id string, convert func(*oldSession) ([]any, error)) error {
+func (s *Store) migrate(ctx context.Context, id string, convert func(context.Context, *oldSession) ([]any, error)) error {
 	invariant(s.takeOver != nil, "only a store with TakeOver migrates")
 	old, err := s.readOldSession(ctx, id)
 	if err != nil {
@@ -74,7 +74,7 @@ func (s *Store) migrate(ctx context.Context, id string, convert func(*oldSession
 	if old == nil {
 		return nil
 	}
-	command, err := convert(old)
+	command, err := convert(ctx, old)
 	if err != nil {
 		// The key stays, since a setting may be at fault. The error's text may quote its data.
 		slog.Warn("cloakroom: an old session is unreadable", "error", fmt.Sprintf("%T", err))
@@ -174,7 +174,7 @@ func (s *Store) markMigrated(ctx context.Context, old *oldSession) error {
 }
 
 // migrationCommand returns the command that stores an old session for the managed store.
-func (s *Session) migrationCommand(old *oldSession) ([]any, error) {
+func (s *Session) migrationCommand(ctx context.Context, old *oldSession) ([]any, error) {
 	m := s.manager
 	user, values, err := m.takeOver.Decode(old.data)
 	if err != nil {
@@ -189,15 +189,16 @@ func (s *Session) migrationCommand(old *oldSession) ([]any, error) {
 		}
 		fields[key] = field
 	}
+	meta := loginMeta{}.changesTo(loginMeta{label: m.labelOf(ctx, user)})
 	return []any{
 		"SESSION.PUT", m.namespace, old.id, user,
 		"IDLE", m.idleSeconds, "ABS", max(m.idleSeconds, old.ttlSeconds),
-		m.metaOption(s.httpRequest), fields.options(),
+		metaOption(append(meta, m.deviceMeta(s.httpRequest)...)), fields.options(),
 	}, nil
 }
 
 // migrationCommand returns the command that stores an old session for a drop-in store.
-func (r *dropInRequest[K]) migrationCommand(old *oldSession) ([]any, error) {
+func (r *dropInRequest[K]) migrationCommand(_ context.Context, old *oldSession) ([]any, error) {
 	d := r.store
 	values, err := d.format.Unmarshal(old.data)
 	if err != nil {
@@ -207,11 +208,12 @@ func (r *dropInRequest[K]) migrationCommand(old *oldSession) ([]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	user, err := d.UserOf(fields)
+	user, actingAs, err := d.identify(fields)
 	if err != nil {
 		return nil, err
 	}
+	meta := loginMeta{}.changesTo(d.metaOfLogin(fields, user, actingAs))
 	return []any{
-		"SESSION.SAVE", d.namespace, old.id, "IDLE", old.ttlSeconds, r.userOption(user), fields.options(),
+		"SESSION.SAVE", d.namespace, old.id, "IDLE", old.ttlSeconds, r.userOption(user, meta), fields.options(),
 	}, nil
 }

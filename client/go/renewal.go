@@ -79,6 +79,7 @@ func (s *Session) adoptID(id string) {
 	s.id = id
 	s.unconfirmedID = ""
 	s.cookieWasRefused = false
+	s.isPassive = false
 	s.mustSendCookie = true
 }
 

@@ -29,6 +29,9 @@ func asInt(reply any) int64 {
 
 // asTime reads a Unix time in milliseconds.
 func asTime(reply any) time.Time {
+	if reply == nil {
+		return time.Time{}
+	}
 	return time.UnixMilli(asInt(reply))
 }
 

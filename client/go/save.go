@@ -60,6 +60,7 @@ func (s *Session) createAnonymous(ctx context.Context) error {
 	}
 	s.storedSession = storedSession{id: asString(asMap(reply)["token"]), version: 1, fields: fields}
 	s.changes = Fields{}
+	s.isPassive = false
 	s.hasLateSession = wasJustReplaced
 	s.mustSendCookie = true
 	return nil
@@ -96,6 +97,7 @@ func (s *Session) write(ctx context.Context, command string, private Fields, opt
 	if err != nil {
 		return nil, err
 	}
+	s.isPassive = false
 	s.fields.apply(changes)
 	s.changes = Fields{}
 	return reply, nil

@@ -36,10 +36,14 @@ type Session struct {
 	headersSent    bool   // whether it is too late for that
 }
 
-// User returns who is logged in, or "" if nobody is.
+// User returns who is logged in, or "" if nobody is. After [Session.Impersonate], it returns whom he
+// acts as.
 func (s *Session) User() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.isImpersonated() {
+		return s.actingAs
+	}
 	return s.user
 }
 
@@ -121,6 +125,7 @@ func (s *Session) Increment(ctx context.Context, key string, by int64) (int64, e
 	if err != nil {
 		return 0, err
 	}
+	s.isPassive = false
 	sum := asInt(reply)
 	if sum != expected {
 		// Another request has changed the counter. If it has also renewed the id, this request must

@@ -2,7 +2,6 @@ package cloakroom
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"strconv"
 	"sync"
@@ -18,10 +17,14 @@ type Store struct {
 	client    redis.UniversalClient
 	namespace string
 	meta      func(*http.Request) map[string]string
+	passive   func(*http.Request) bool
 	takeOver  *TakeOver
 	oldPrefix string // of the plain keys, unless TakeOver.Key is set
 	// encode returns the field for a value that UpdateAllDevices sets.
 	encode func(key string, value any) (string, error)
+
+	explain newFeature // SESSION.EXPLAIN
+	withTTL newFeature // the option WITHTTL
 }
 
 // mustBeValid panics if a required option is missing.
@@ -32,21 +35,14 @@ func (s *Store) mustBeValid() {
 	}
 }
 
-// metaOption returns the option META, which describes the device of a login. r may be nil.
-func (s *Store) metaOption(r *http.Request) []any {
-	if r == nil {
-		return []any{"META", 0}
+// newRequestState begins a request. Outside of HTTP, r is nil.
+func (s *Store) newRequestState(r *http.Request) requestState {
+	return requestState{
+		httpRequest: r,
+		isPassive:   r != nil && s.passive != nil && s.passive(r),
+		began:       time.Now(),
+		revokedAt:   map[string]time.Time{},
 	}
-	if s.meta == nil {
-		ip, _, _ := net.SplitHostPort(r.RemoteAddr)
-		return []any{"META", 2, "agent", r.UserAgent(), "ip", ip}
-	}
-	meta := s.meta(r)
-	option := []any{"META", len(meta)}
-	for name, value := range meta {
-		option = append(option, name, value)
-	}
-	return option
 }
 
 // storedSession is a session as a request has last read or written it.
@@ -60,10 +56,19 @@ func (s *Store) metaOption(r *http.Request) []any {
 // another takes her place. So the same id with another handle means that the login has ended.
 type storedSession struct {
 	id      string // "" if there is no session
-	user    string // "" if the session is anonymous
+	user    string // its owner, even while he acts as another. "" if the session is anonymous.
 	handle  string
 	version int64 // as of the request's read. Its own saves do not advance it.
 	fields  Fields
+	loginMeta
+
+	isExtensionDue bool // in a drop-in store: whether a save would have extended it when it was read
+}
+
+// isImpersonated reports whether the session's owner acts as another user. A server before 0.7.0
+// may keep the meta for that after a logout.
+func (s *storedSession) isImpersonated() bool {
+	return s.user != "" && s.actingAs != ""
 }
 
 // requestState is what both kinds of store remember about a request, beside its sessions.
@@ -71,13 +76,10 @@ type requestState struct {
 	mu            sync.Mutex           // guards the request's state and its sessions
 	httpRequest   *http.Request        // nil outside of HTTP
 	cookieID      string               // the id with which the request has arrived
+	isPassive     bool                 // whether it is marked as passive, and has changed no session so far
 	began         time.Time            // when it has arrived, or has last called BeginLogin
 	hasBegunLogin bool                 // whether it has called BeginLogin
 	revokedAt     map[string]time.Time // by user: when it has ended all devices, or all others
-}
-
-func newRequestState(r *http.Request) requestState {
-	return requestState{httpRequest: r, began: time.Now(), revokedAt: map[string]time.Time{}}
 }
 
 func (r *requestState) state() *requestState { return r }
@@ -98,7 +100,7 @@ func (s *Store) requestOf(ctx context.Context) activeRequest {
 	if request, ok := ctx.Value(s).(activeRequest); ok {
 		return request
 	}
-	return &Session{requestState: newRequestState(nil)}
+	return &Session{requestState: s.newRequestState(nil)}
 }
 
 // BeginLogin allows a login after another service's password reset. Never call it after a password

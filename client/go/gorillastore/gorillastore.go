@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	cloakroom "cloakroom.example/cloakroom.git/client/go"
 	"github.com/gorilla/securecookie"
@@ -110,6 +111,16 @@ func setContext(r *http.Request, ctx context.Context) {
 func (s *Store) Get(r *http.Request, name string) (*sessions.Session, error) {
 	s.begin(r)
 	return sessions.GetRegistry(r).Get(s, name)
+}
+
+// EndsIn returns how long the request's session of that name lasts unless it is saved again, or 0 if
+// there is none. It does not extend the session.
+func (s *Store) EndsIn(r *http.Request, name string) (time.Duration, error) {
+	session, err := s.Get(r, name)
+	if session == nil || session.ID == unloadedID {
+		return 0, err
+	}
+	return s.core.EndsIn(r.Context(), session.ID) // A cookie that does not decode has no session.
 }
 
 // unloadedID marks a session whose load has failed. gin only logs that error, and lets the handler

@@ -21,6 +21,7 @@ var ErrMaxAgeZero = errors.New("gorillastore: MaxAge 0 has ended the session, an
 const maxAgeAdvice = "Set Store.BrowserMaxAge for sessions that end with the browser, and log out with MaxAge -1"
 
 // Save stores the values that the request has changed, and sets the cookie. r may be nil.
+// In a passive request, it does nothing unless a value has changed.
 func (s *Store) Save(r *http.Request, w http.ResponseWriter, session *sessions.Session) error {
 	if session.ID == unloadedID {
 		return errUnloaded
@@ -58,6 +59,9 @@ func (s *Store) write(state *sessionState, w http.ResponseWriter, session *sessi
 	}
 	if err := s.core.Save(state.ctx, session.ID, fields, ttl); err != nil {
 		return err
+	}
+	if s.core.IsPassive(state.ctx) {
+		return nil
 	}
 	state.setFields(fields)
 	http.SetCookie(w, sessions.NewCookie(session.Name(), value, session.Options))

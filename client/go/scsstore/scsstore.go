@@ -54,9 +54,15 @@ func libraryOf(codec scs.Codec) cloakroom.Library[string] {
 
 // LoadAndSave replaces the manager's middleware of that name.
 func (s *Store) LoadAndSave(next http.Handler) http.Handler {
-	next = s.manager.LoadAndSave(next)
+	next = s.manager.LoadAndSave(s.extendFirst(next))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		next.ServeHTTP(w, r.WithContext(s.Begin(r.Context(), r)))
+		ctx := s.Begin(r.Context(), r)
+		if s.core.IsPassive(ctx) {
+			writer := passiveWriter{ResponseWriter: w, store: s, ctx: ctx}
+			defer writer.removeCookie() // The handler may write nothing.
+			w = writer
+		}
+		next.ServeHTTP(w, r.WithContext(ctx))
 	})
 }
 

@@ -38,13 +38,25 @@ func newGorillaStore() gorillaStore {
 		usual.Options = cookieOptions.ToGorillaOptions()
 		return gorillaStore{Store: usual}
 	}
-	ours := gorillastore.New(connect(),
-		gorillastore.Options{Namespace: namespace, UserKey: "user", TakeOver: takeOver()}, keyPair...)
+	ours := gorillastore.New(connect(), dropInOptions(), keyPair...)
 	ours.Options = cookieOptions.ToGorillaOptions()
 	return gorillaStore{Store: ours, ours: ours, devices: ours.Store}
 }
 
+// rolling saves each request's session first, which is how a site lets its visitors' reads extend it.
+func (g gorillaStore) rolling(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if loaded, err := g.Get(r, "session"); err == nil {
+			loaded.Save(r, w)
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
 func (g gorillaStore) wrap(application http.Handler) http.Handler {
+	if isRolling {
+		application = g.rolling(application)
+	}
 	if g.ours == nil {
 		return application
 	}
@@ -130,8 +142,10 @@ func (s *gorillaSession) login(user string, remember time.Duration) error {
 	if remember > 0 {
 		s.setMaxAge(int(remember.Seconds()))
 	}
-	return s.set("user", user)
+	return setLogin(s, user)
 }
+
+func (s *gorillaSession) endsIn() (time.Duration, error) { return s.store.ours.EndsIn(s.r, s.Name()) }
 
 func (s *gorillaSession) logout() error {
 	s.setMaxAge(-1)

@@ -51,6 +51,44 @@ func main() {
     post("/show", planted)
 }"""
 
+# Serves the examples for impersonation, passive requests and labels, and prints what they do.
+FEATURES = """package main
+import ("context"; "encoding/json"; "fmt"; "net/http"; "net/http/httptest"; "os"; "time"
+    "github.com/redis/go-redis/v9"; cloakroom "%s")
+func isEmployee(user string) bool { return user == "sam" }
+func emailOf(_ context.Context, user string) (string, error) { return user + "@example.org", nil }
+func done(_ http.ResponseWriter, err error) { if err != nil { panic(err) } }
+func main() {
+    client, mux := redis.NewClient(&redis.Options{Addr: os.Args[1]}), http.NewServeMux()
+    ctx, options := context.Background(), cloakroom.Options{Namespace: "shop", Lifetime: time.Hour}
+    var sessions *cloakroom.Manager
+    %s
+    sessions = cloakroom.New(client, options)
+    mux.HandleFunc("POST /login", func(w http.ResponseWriter, r *http.Request) {
+        done(w, cloakroom.From(r.Context()).Login(r.Context(), "sam")) })
+    cookie := ""
+    send := func(method, path string) string {
+        w, r := httptest.NewRecorder(), httptest.NewRequest(method, path, nil)
+        r.Header.Set("Cookie", cookie)
+        sessions.Handler(mux).ServeHTTP(w, r)
+        if sent := w.Header().Get("Set-Cookie"); sent != "" { cookie = sent }
+        return w.Body.String()
+    }
+    client.Do(ctx, "SESSION.POLICY", "shop", "SET", "history", "1d")
+    send("POST", "/login"); cookie = ""; send("POST", "/login"); send("POST", "/password")
+    ended, _ := sessions.EndedDevices(ctx, "sam")
+    fmt.Println(ended[0].Meta["user_label"], ended[0].Detail)
+    for _, path := range []string{"/impersonate/ana", "/unimpersonate"} {
+        send("POST", path)
+        devices, _ := sessions.Devices(ctx, "sam")
+        fmt.Println("as", devices[0].ActingAs)
+    }
+    for range 2 {
+        client.Do(ctx, "TEST.ADVANCE", 2000000)
+        fmt.Print(send("GET", "/session/ends"))
+    }
+}"""
+
 
 def go(*args: str) -> str:
     return subprocess.check_output(["go", *args], text=True).strip()
@@ -122,6 +160,18 @@ class Libraries(PageCase):
             "env", "SECRET=key", "go", "run", "-C", str(HERE), str(self.folder / "main.go"),
             f"127.0.0.1:{self.server.port}")
         self.assertEqual(output.splitlines(), ["3 <nil>", "3 42", "<nil> <nil>"])
+
+    def test_examples_for_impersonation_passive_requests_and_labels(self) -> None:
+        examples = [blocks(section("go.md", heading), "go")[0]
+                    for heading in ("Impersonation", "Passive requests", "Labels and reasons")]
+        self.write("main.go", FEATURES % (MODULE, "".join(examples)))
+        with servers.cloakroom("--test-mode", "yes") as server:
+            *lines, first, second = self.execute_in_project(
+                "go", "run", "-C", str(HERE), str(self.folder / "main.go"),
+                f"127.0.0.1:{server.port}").splitlines()
+        self.assertEqual(lines, ["sam@example.org password changed", "as ana", "as "])
+        self.assertAlmostEqual(int(first), 1600, delta=120)
+        self.assertEqual(second, "0")
 
 
 if __name__ == "__main__":

@@ -26,6 +26,8 @@ var (
 	mode          = os.Getenv("STORE_MODE")
 	address       = "127.0.0.1:" + os.Getenv("STORE_PORT")
 	isOurs        = mode != "plain" && mode != "usual"
+	isRolling     = os.Getenv("STORE_ROLLING") == "1"
+	hasLabels     = os.Getenv("STORE_LABEL") == "1"
 	secret        = []byte("only for tests, and 32 long.....")
 	errNotOffered = errors.New("the library has no such call")
 )
@@ -41,6 +43,7 @@ type session interface {
 	logout() error
 	leave() error
 	save() error
+	endsIn() (time.Duration, error)
 }
 
 // opener loads a request's session. Some libraries change the request's context for that.
@@ -66,6 +69,28 @@ func takeOver() *cloakroom.TakeOver {
 		Since:  time.UnixMilli(int64(number(os.Getenv("SWITCHED_AT")))),
 		Keep:   mode == "keep",
 		Decode: cloakroom.FromSCS("user"),
+	}
+}
+
+func isPassive(r *http.Request) bool {
+	return r.URL.Path == "/ends" || r.URL.Query().Has("passive")
+}
+
+func labelOf(user string) string {
+	if !hasLabels {
+		return ""
+	}
+	return user + "@Example.org"
+}
+
+func dropInOptions() cloakroom.DropInOptions {
+	return cloakroom.DropInOptions{
+		Namespace:       namespace,
+		UserKey:         "user",
+		ImpersonatorKey: "impersonator",
+		LabelKey:        "email",
+		Passive:         isPassive,
+		TakeOver:        takeOver(),
 	}
 }
 

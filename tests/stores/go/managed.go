@@ -27,6 +27,8 @@ func (s managed) logout() error                   { return s.Logout(s.ctx) }
 func (s managed) leave() error                    { return s.RemoveUser(s.ctx) }
 func (s managed) save() error                     { return nil }
 
+func (s managed) endsIn() (time.Duration, error) { return s.EndsIn(s.ctx) }
+
 func (s managed) get(key string) any {
 	value, _ := cloakroom.Get[any](s.Session, key)
 	return value
@@ -50,6 +52,8 @@ func managedSite() http.Handler {
 		Bearer:    os.Getenv("STORE_BEARER") == "1",
 		TakeOver:  takeOver(),
 		ErrorFunc: fail,
+		Passive:   isPassive,
+		Label:     func(_ context.Context, user string) (string, error) { return labelOf(user), nil },
 	})
 	return sessions.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		serve(w, r, sessions.Store, func() (session, context.Context, error) {

@@ -54,6 +54,10 @@ func page(ctx context.Context, r *http.Request, s session, devices *cloakroom.St
 		return nil, s.set("flash", "bye")
 	case "/calls":
 		return calls(r.FormValue("calls"), s.(caller))
+	case "/impersonate":
+		return nil, impersonate(s, r.FormValue("user"))
+	case "/unimpersonate":
+		return nil, stopImpersonating(s)
 	case "/incr", "/reauth":
 		return nil, managedPage(ctx, r, s)
 	default:
@@ -75,6 +79,37 @@ func logIn(ctx context.Context, r *http.Request, s session, devices *cloakroom.S
 	}
 	remember := time.Duration(number(r.FormValue("remember"))) * time.Second
 	return s.login(r.FormValue("user"), remember)
+}
+
+// setLogin gives a library's session the values of a login.
+func setLogin(s session, user string) error {
+	s.unset("impersonator")
+	if hasLabels {
+		s.set("email", labelOf(user))
+	}
+	return s.set("user", user)
+}
+
+func impersonate(s session, user string) error {
+	if m, isManaged := s.(managed); isManaged {
+		return m.Impersonate(m.ctx, user)
+	}
+	s.set("impersonator", s.user())
+	s.set("user", user)
+	return s.renew()
+}
+
+func stopImpersonating(s session) error {
+	if m, isManaged := s.(managed); isManaged {
+		return m.StopImpersonating(m.ctx)
+	}
+	impersonator := s.get("impersonator")
+	if impersonator == nil {
+		return nil
+	}
+	s.unset("impersonator")
+	s.set("user", impersonator)
+	return s.renew()
 }
 
 // replaceIDAndSet calls replaceID, and then sets the request's key, if it names one.
@@ -107,10 +142,13 @@ func devicePage(ctx context.Context, r *http.Request, s session, devices *cloakr
 	if devices == nil {
 		return nil, errNotOffered
 	}
+	ctx = cloakroom.WithReason(ctx, r.FormValue("reason"))
 	var err error
 	switch r.URL.Path {
 	case "/devices":
 		return showDevices(ctx, devices, s.user())
+	case "/ends":
+		return showEnd(s)
 	case "/why":
 		return showWhyEnded(ctx, devices)
 	case "/reset":
@@ -145,10 +183,11 @@ func showDevices(ctx context.Context, devices *cloakroom.Store, user string) (an
 	shown := []any{}
 	for _, each := range all {
 		shown = append(shown, map[string]any{
-			"handle":  each.Handle,
-			"current": each.Current,
-			"agent":   each.Meta["agent"],
-			"ip":      each.Meta["ip"],
+			"handle":    each.Handle,
+			"current":   each.Current,
+			"agent":     each.Meta["agent"],
+			"ip":        each.Meta["ip"],
+			"acting_as": nullable(each.ActingAs),
 		})
 	}
 	return shown, nil
@@ -162,5 +201,17 @@ func showWhyEnded(ctx context.Context, devices *cloakroom.Store) (any, error) {
 	if ended == nil {
 		return map[string]any{"reason": nil}, nil
 	}
-	return map[string]any{"reason": nullable(ended.Reason)}, nil
+	shown := map[string]any{"reason": nullable(ended.Reason)}
+	if ended.Detail != "" {
+		shown["detail"] = ended.Detail
+	}
+	return shown, nil
+}
+
+func showEnd(s session) (any, error) {
+	left, err := s.endsIn()
+	if left == 0 {
+		return map[string]any{"seconds": nil}, err
+	}
+	return map[string]any{"seconds": left.Seconds()}, nil
 }

@@ -13,7 +13,8 @@ import (
 
 type scsSession struct {
 	*scs.SessionManager
-	ctx context.Context
+	ctx   context.Context
+	store *scsstore.Store // nil with the usual store
 }
 
 func (s scsSession) user() string       { return s.GetString(s.ctx, "user") }
@@ -46,8 +47,10 @@ func (s scsSession) login(user string, remember time.Duration) error {
 	if remember > 0 {
 		s.SetDeadline(s.ctx, time.Now().Add(remember))
 	}
-	return s.set("user", user)
+	return setLogin(s, user)
 }
+
+func (s scsSession) endsIn() (time.Duration, error) { return s.store.EndsIn(s.ctx) }
 
 func (s scsSession) call(name, key string, value any) (any, error) {
 	switch name {
@@ -77,25 +80,31 @@ func (s scsSession) call(name, key string, value any) (any, error) {
 	return nil, nil
 }
 
-// newSCS returns a manager with its middleware, and with the device calls if it has any.
-func newSCS() (*scs.SessionManager, func(http.Handler) http.Handler, *cloakroom.Store) {
+// newSCS returns a manager with its middleware, and with its store unless that is the usual one.
+func newSCS() (*scs.SessionManager, func(http.Handler) http.Handler, *scsstore.Store) {
 	manager := scs.New()
 	manager.Lifetime = lifetime
 	manager.ErrorFunc = fail
+	if isRolling {
+		manager.IdleTimeout = lifetime
+	}
 	if !isOurs {
 		manager.Store = goredisstore.New(connect())
 		return manager, manager.LoadAndSave, nil
 	}
-	store := scsstore.New(manager, connect(),
-		scsstore.Options{Namespace: namespace, UserKey: "user", TakeOver: takeOver()})
-	return manager, store.LoadAndSave, store.Store
+	store := scsstore.New(manager, connect(), dropInOptions())
+	return manager, store.LoadAndSave, store
 }
 
 func scsSite() http.Handler {
-	manager, middleware, devices := newSCS()
+	manager, middleware, store := newSCS()
+	var devices *cloakroom.Store
+	if isOurs {
+		devices = store.Store
+	}
 	return middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		serve(w, r, devices, func() (session, context.Context, error) {
-			return scsSession{SessionManager: manager, ctx: r.Context()}, r.Context(), nil
+			return scsSession{SessionManager: manager, ctx: r.Context(), store: store}, r.Context(), nil
 		})
 	}))
 }

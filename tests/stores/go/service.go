@@ -138,6 +138,12 @@ func (v sharingService) run(r *http.Request, call serviceCall) (any, error) {
 		return nil, s.logout()
 	case "reauth":
 		return nil, s.reauth()
+	case "impersonate":
+		return nil, s.Impersonate(s.ctx, item[string](call, 1))
+	case "stop_impersonating":
+		return nil, s.StopImpersonating(s.ctx)
+	case "impersonator":
+		return nullable(s.Impersonator()), nil
 	default:
 		panic("unknown call " + call.name())
 	}

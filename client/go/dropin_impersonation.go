@@ -1,0 +1,132 @@
+package cloakroom
+
+// "Log in as" in a drop-in store. See the rule "an impersonated session stays the impersonator's".
+//
+// While Sam acts as Ana, the application keeps Ana in UserKey, and Sam in ImpersonatorKey. The
+// session's owner on the server is Sam. So entering and leaving change no user: they are a merge
+// under the same id, and a renewal under a new one.
+
+import (
+	"context"
+	"errors"
+	"reflect"
+)
+
+var errForeignImpersonator = errors.New("cloakroom: the value of ImpersonatorKey must name the user " +
+	"who was logged in when the request began")
+
+// identify returns whose session has these fields, and as whom he acts, if anybody.
+func (d *DropIn[K]) identify(fields Fields) (owner, actingAs string, err error) {
+	user, err := d.UserOf(fields)
+	if err != nil || user == "" || !d.hasImpersonatorKey(fields) {
+		return user, "", err
+	}
+	impersonator, err := d.impersonatorOf(fields)
+	if err != nil || impersonator == "" || impersonator == user {
+		return user, "", err
+	}
+	return impersonator, user, nil
+}
+
+func (d *DropIn[K]) hasImpersonatorKey(fields Fields) bool {
+	key := d.options.ImpersonatorKey
+	return key != "" && fields[key] != ""
+}
+
+// impersonatorOf returns whom ImpersonatorKey names, or "". Its value is an id, or has the same type
+// as that of UserKey.
+func (d *DropIn[K]) impersonatorOf(fields Fields) (string, error) {
+	key := d.options.ImpersonatorKey
+	value, err := d.valueOf(fields, key)
+	if value == nil {
+		return "", err
+	}
+	user, _ := d.valueOf(fields, d.options.UserKey)
+	if d.options.UserID != nil && reflect.TypeOf(value) == reflect.TypeOf(user) {
+		return d.options.UserID(value), nil
+	}
+	return exactUserID(value, fields[key])
+}
+
+// withoutWayBack returns the fields without ImpersonatorKey if they have no user. A logout that
+// removes only the user would otherwise let the application return to the impersonator's login.
+func (d *DropIn[K]) withoutWayBack(fields Fields) Fields {
+	if !d.hasImpersonatorKey(fields) {
+		return fields
+	}
+	if user, err := d.UserOf(fields); user != "" || err != nil {
+		return fields
+	}
+	return fields.with(Fields{d.options.ImpersonatorKey: ""})
+}
+
+// keepFirstImpersonator returns the fields of a save under id, with the impersonator whom the session
+// already has. If Sam goes on from Ana to Bob, the application may name Ana as the impersonator.
+// Leaving would then be a login as Ana.
+func (r *dropInRequest[K]) keepFirstImpersonator(id string, fields Fields) Fields {
+	d := r.store
+	if !d.hasImpersonatorKey(fields) {
+		return fields
+	}
+	previous := r.findID(id)
+	if previous == nil {
+		previous = r.find((*storedSession).isImpersonated)
+	}
+	impersonator, _ := d.impersonatorOf(fields)
+	if previous == nil || !previous.isImpersonated() || impersonator == "" {
+		return fields
+	}
+	key := d.options.ImpersonatorKey
+	return fields.with(Fields{key: previous.fields[key]})
+}
+
+// ownChanges returns what a save changes in a session that the request has read. Entering or leaving
+// writes both keys, so that no merge pairs the user of one request with the impersonator of another.
+func (d *DropIn[K]) ownChanges(session *knownSession, save *pendingSave) Fields {
+	changes := d.diff(session.fields, save.fields)
+	if save.actingAs != session.actingAs {
+		for _, key := range []string{d.options.UserKey, d.options.ImpersonatorKey} {
+			changes[key] = save.fields[key]
+		}
+	}
+	return changes
+}
+
+// checkImpersonation completes a session that has just been read, and whose fields have
+// ImpersonatorKey. If they name no valid users, the next save reports that.
+func (r *dropInRequest[K]) checkImpersonation(ctx context.Context, session storedSession) (storedSession, error) {
+	d := r.store
+	owner, actingAs, _ := d.identify(session.fields)
+	session.actingAs = actingAs
+	if actingAs == "" || owner == session.user {
+		return session, nil
+	}
+	if err := r.handToImpersonator(ctx, session, owner); err != nil {
+		return storedSession{}, err
+	}
+	session, err := d.read(ctx, session.id)
+	_, session.actingAs, _ = d.identify(session.fields)
+	return session, err
+}
+
+// handToImpersonator gives an impersonated session to its owner. A worker without ImpersonatorKey
+// has stored it as the customer's login. The session ends instead if the impersonator is blocked, or
+// has been logged out everywhere since that login.
+func (r *dropInRequest[K]) handToImpersonator(ctx context.Context, session storedSession, owner string) error {
+	d := r.store
+	reply, err := d.call(ctx, "SESSION.GET", session.id, "NODATA", "NOTOUCH", "NS", d.namespace)
+	if err != nil || reply == nil {
+		return err
+	}
+	details := asMap(reply)
+	since := max(asInt(details["auth_at"]), asInt(details["created"]))
+	idle := max(1, (asInt(details["deadline"])-asInt(details["seen"]))/1000)
+	// A server before 0.7.0 would keep the customer's label.
+	meta := loginMeta{label: d.labelIn(session.fields)}.changesTo(loginMeta{actingAs: session.actingAs})
+	_, err = d.call(ctx, "SESSION.SAVE", d.namespace, session.id, "IFHANDLE", session.handle, "IDLE", idle,
+		"REPLACE", "RESTART", r.userOption(owner, meta), "AUTHAT", since, session.fields.options())
+	if isRefusal(err) {
+		_, err = d.sendDestroy(ctx, session.id)
+	}
+	return err
+}
