@@ -18,6 +18,7 @@ import urllib.parse
 from resp import Connection, ReplyError
 
 NS, MODE = os.environ["STORE_NAMESPACE"], os.environ["STORE_MODE"]
+HAS_LABELS = os.environ.get("STORE_LABEL") == "1"
 AGE = 14 * 86400
 logged_once: set[str] = set()
 
@@ -75,12 +76,36 @@ def is_background_request(headers: email.message.Message) -> bool:
             or headers.get("X-Requested-With") == "XMLHttpRequest" or accept not in ("", "*/*"))
 
 
+def revoke(user: str, reason: str, *which: str) -> None:
+    try:
+        call("SESSION.REVOKE", NS, user, *which,
+             "REASON", reason.encode()[:200].decode(errors="ignore"))
+    except ReplyError as error:
+        if not str(error).startswith("ERR unknown option"):
+            raise
+        call("SESSION.REVOKE", NS, user, *which)
+
+
+def update_all(user: str, key: str, value: str | None) -> None:
+    """A session in which the user acts as another only loses the key."""
+    removal = ["DEL", 1, key]
+    change = removal if value is None else ["FIELDS", 1, key, value]
+    acting_as = {each["handle"]: named(each["meta"]).get("acting_as")
+                 for each in map(named, call("SESSION.LIST", NS, user, "COUNT", 1000)[1])}
+    if not any(acting_as.values()):
+        call("SESSION.UPDATE", NS, user, "ALL", *change)
+        return
+    for handle, customer in acting_as.items():
+        call("SESSION.UPDATE", NS, user, "HANDLE", handle, *(removal if customer else change))
+
+
 class Session:
     """The session of one request. If `cookie` is set, the response must send it."""
 
-    def __init__(self, token: str, meta: dict[str, str], began: float, is_page: bool) -> None:
+    def __init__(self, token: str, meta: dict[str, str], began: float, is_page: bool,
+                 is_passive: bool) -> None:
         self.sent_token, self.meta, self.began, self.cookie = token, meta, began, ""
-        self.is_page = is_page
+        self.is_page, self.is_passive = is_page, is_passive
         self.is_refused = False  # then the request starts no session, unless it logs in
         found = token and self.load(token)
         if token and not found and not self.is_refused and MODE in ("keep", "move"):
@@ -89,12 +114,19 @@ class Session:
         about = named(found or None)
         self.version, self.handle = about.get("version", 0), about.get("handle")
         self.token, self.user = token if found else "", about.get("user", "")
+        self.acting_as = named(about.get("meta")).get("acting_as", "")
         self.data = named(about.get("fields"))
         note = json.loads(self.data.pop(".lifetime", None) or cookie_note(AGE)[".lifetime"])
         self.max_age, self.sent_at = note["maxAge"], note["sentAt"] / 1000
 
+    @property
+    def shown_user(self) -> str:
+        """Whom the application sees. `user` is the session's owner."""
+        return self.user and (self.acting_as or self.user)
+
     def get(self, token: str, *words: str) -> typing.Any:
-        return call("SESSION.GET", token, "NOGRACE", "DEVICE", "", *words, "NS", NS)
+        passive = ["NOTOUCH"] if self.is_passive else []
+        return call("SESSION.GET", token, "NOGRACE", "DEVICE", "", *passive, *words, "NS", NS)
 
     def load(self, token: str) -> typing.Any:
         try:
@@ -124,6 +156,7 @@ class Session:
 
     def write(self, command: str, *words: typing.Any) -> typing.Any:
         """Changes the loaded session. None: it has ended meanwhile, or its login has."""
+        self.is_passive = False
         guard = []
         while True:
             try:
@@ -170,7 +203,10 @@ class Session:
 
     def login(self, user: str, seconds: int, fields: dict[str, str] | None = None) -> None:
         token = new_id(user)
-        words = [*lifetime(seconds), *pairs("META", self.meta),
+        meta = self.meta | ({"user_label": f"{user}@Example.org"} if HAS_LABELS else {})
+        if self.acting_as and self.user in ("", user):
+            meta["acting_as"] = ""
+        words = [*lifetime(seconds), *pairs("META", meta),
                  *pairs("FIELDS", (fields or {}) | cookie_note(seconds))]
         reply = self.token and self.user in ("", user) and self.write(
             "SESSION.ROTATE", "TO", token, "USER", user, *self.age(), *words)
@@ -195,15 +231,28 @@ class Session:
         elif fields:
             self.set(fields)
 
+    def act_as(self, user: str, fields: dict[str, str]) -> None:
+        """Enters an impersonation, or with "" leaves it."""
+        token = new_id(self.user)
+        if reply := self.user and self.write(
+                "SESSION.ROTATE", "TO", token, "GRACE", 0, "META", 1, "acting_as", user,
+                *pairs("FIELDS", fields | cookie_note(self.max_age))):
+            self.begin([*reply, "token", token], self.max_age)
+
+    def ends_in(self) -> float | None:
+        about = named(self.get(self.token, "NOREUSE", "NODATA", "WITHTTL") if self.token else None)
+        return about["ttl"] / 1000 if about else None
+
     def extend_cookie(self) -> None:
-        if self.token and not self.cookie and time.time() - self.sent_at > 60:
+        is_due = time.time() - self.sent_at > 60 and not self.is_passive
+        if self.token and not self.cookie and is_due:
             self.write("SESSION.SET", *pairs("FIELDS", cookie_note(self.max_age)))
             with contextlib.suppress(ReplyError):
                 if self.get(self.token, "NOREUSE", "NODATA"):
                     self.cookie = f"{self.token}; Max-Age={self.max_age}"
 
-    def end_all(self, user: str) -> None:
-        call("SESSION.REVOKE", NS, user, "ALL")
+    def end_all(self, user: str, reason: str = "") -> None:
+        revoke(user, reason or "logged out everywhere", "ALL")
         self.begin_login()
 
     def begin_login(self) -> None:
@@ -228,7 +277,7 @@ def serve(path: str, query: dict[str, str], session: Session) -> typing.Any:
     match path:
         case "/me":
             keys = ("cart", "lang", "flash", "count", "role", "factor", "sudo")
-            return dict.fromkeys(keys) | session.data | {"user": session.user or None}
+            return dict.fromkeys(keys) | session.data | {"user": session.shown_user or None}
         case "/set":
             session.set({query["key"]: query["value"]})
         case "/unset":
@@ -239,6 +288,8 @@ def serve(path: str, query: dict[str, str], session: Session) -> typing.Any:
             if "begin" in query:
                 session.begin_login()
             session.login(query["user"], int(query.get("remember", AGE)))
+        case "/reauth" if session.acting_as:
+            session.act_as(session.acting_as, {query["key"]: query["value"]})
         case "/reauth":
             session.login(session.user, AGE, {query["key"]: query["value"]})
         case "/renew":
@@ -250,24 +301,39 @@ def serve(path: str, query: dict[str, str], session: Session) -> typing.Any:
             session.logout()
         case "/leave":
             session.leave({"flash": "bye"})
+        case "/impersonate":
+            session.act_as(query["user"], {})
+        case "/unimpersonate" if session.acting_as:
+            session.act_as("", {})
+        case "/ends":
+            return {"seconds": session.ends_in()}
+        case _:
+            return serve_devices(path, query, session)
+    return {}
+
+
+def serve_devices(path: str, query: dict[str, str], session: Session) -> typing.Any:
+    user, reason = session.shown_user, query.get("reason", "")
+    match path:
         case "/devices":
-            page = call("SESSION.LIST", NS, session.user, "CURRENT", session.token)[1]
-            return [named(each["meta"]) | {"handle": each["handle"], "current": each["current"] > 0}
-                    for each in map(named, page)]
+            page = call("SESSION.LIST", NS, user, "CURRENT", session.token)[1]
+            return [(meta := named(each["meta"])) | {
+                "handle": each["handle"], "current": each["current"] > 0,
+                "acting_as": meta.get("acting_as") or None} for each in map(named, page)]
         case "/end":
-            call("SESSION.REVOKE", NS, session.user, "HANDLE", 1, query["handle"])
+            revoke(user, reason or "device logged out", "HANDLE", "1", query["handle"])
         case "/end-others":
-            call("SESSION.REVOKE", NS, session.user, "ALL", "EXCEPTHANDLE", session.handle)
+            revoke(user, reason or "other devices logged out",
+                   "ALL", "EXCEPTHANDLE", session.handle)
         case "/end-all":
-            session.end_all(session.user)
+            session.end_all(user, reason)
         case "/update-all":
-            change = (["FIELDS", 1, query["key"], query["value"]] if "value" in query
-                      else ["DEL", 1, query["key"]])
-            call("SESSION.UPDATE", NS, query["user"], "ALL", *change)
+            update_all(query["user"], query["key"], query.get("value"))
         case "/why":
             token = session.sent_token
             ended = named(call("SESSION.WHY", token, "NS", NS) if token else None)
-            return {"reason": ended.get("reason")}
+            return {"reason": None} | {key: ended[key] for key in ("reason", "detail")
+                                       if key in ended}
     return {}
 
 
@@ -300,7 +366,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         began = time.monotonic()
         wait_at_gate(query, "early")
         meta = {"agent": self.headers["User-Agent"], "ip": self.client_address[0]}
-        session = Session(token, meta, began, is_page=not is_background_request(self.headers))
+        session = Session(token, meta, began, is_page=not is_background_request(self.headers),
+                          is_passive=path == "/ends" or "passive" in query)
         wait_at_gate(query)
         body = serve(path, query, session)
         session.extend_cookie()
