@@ -357,16 +357,47 @@ class Ruby(PageCase):
         self.check_with_curl()
 
 
+SPRING_USERS = """package a;
+import org.springframework.security.core.userdetails.*;
+@org.springframework.stereotype.Component
+class Users implements UserDetailsService {
+  public UserDetails loadUserByUsername(String name) {
+    return User.withUsername(name).password("{noop}example").roles("SUPPORT").build();
+  }
+}"""
+
+
 class Spring(PageCase, Projects):
     def test_spring_example_logs_in_lists_devices_and_logs_out(self):
-        text = section("spring.md")
+        text = "".join(section("spring.md", heading) for heading in (
+            "A new project", "Impersonation", "Passive requests", "Labels"))
         self.prelude = f"""PACKAGES={self.home}/build/package
             export MAVEN_OPTS='{" ".join(QUICK)} -Dmaven.repo.local={self.home}/repository'"""
         self.write("pom.xml", POM % ("4.2.0", "".join(
             [*map(starter, ("webmvc", "security", "data-redis")), *blocks(text, "xml")])))
         self.write("src/main/java/a/Main.java", f"package a;\n{MAIN}")
-        self.follow(re.sub(r"// (\w+\.java)", r"// src/main/java/a/\1\npackage a;", text))
+        self.write("src/main/java/a/Users.java", SPRING_USERS)
+        self.follow(re.sub(r"// (\w+\.java)", r"// src/main/java/a/\1\npackage a;", text), "a")
         self.check_in_browsers(devices="/devices")
+        self.check_impersonation_label_and_passive_route()
+
+    def check_impersonation_label_and_passive_route(self):
+        def device():
+            listed, = client.call("SESSION.LIST", "shop", "ana")[1]
+            return dict(zip(listed[::2], listed[1::2]))
+
+        self.addCleanup((client := self.server.connect()).close)
+        client.call("SESSION.POLICY", "shop", "SET", "quantum-ms", 0)
+        self.submit("phone", "password", **ANA)
+        for path, customer in ("/impersonate", b"bob"), ("/stop-impersonating", b""):
+            token = re.search("value='(.*?)'", self.visit("phone", "/"))[1]
+            self.visit("phone", path, "-d", f"_csrf={token}&customer=bob")
+            meta = device()[b"meta"]
+            self.assertLessEqual({(b"acting_as", customer), (b"user_label", b"ana@example.org")},
+                                 set(zip(meta[::2], meta[1::2])))
+        before = device()[b"deadline"]
+        self.assertAlmostEqual(int(self.visit("phone", "/session/ends")), 14 * 86400, delta=600)
+        self.assertAlmostEqual(device()[b"deadline"], before, delta=2)
 
 
 if __name__ == "__main__":
