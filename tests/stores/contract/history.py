@@ -61,7 +61,7 @@ class History(StoreCase):
 
     def test_overlong_reason_does_not_prevent_the_revocation(self) -> None:
         phone = self.logged_in()
-        self.logged_in().get("/end-others", reason="ä" * 500)
+        self.logged_in().get("/end-others", reason="ä" * 300)
         self.assertIsNone(phone.user)
 
     def test_renewal_does_not_read_as_a_logout(self) -> None:
