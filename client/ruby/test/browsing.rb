@@ -91,6 +91,14 @@ module Browsing
     @redis.stub(:call, picky, &block)
   end
 
+  # Returns the commands that are sent during the block.
+  def commands(&block)
+    real = @redis.method(:call)
+    sent = []
+    @redis.stub(:call, ->(*args) { (sent << args) && real.call(*args) }, &block)
+    sent
+  end
+
   def warnings
     @env = { "rack.logger" => Logger.new(log = StringIO.new) }
     yield

@@ -7,6 +7,7 @@ require "active_record/railtie"
 require_relative "../../../tests/stores/sites/devise/deprecations"
 require "devise"
 require "devise/orm/active_record"
+require_relative "masquerade_double"
 
 # A Rails test application with two Devise scopes.
 class Site < Rails::Application
@@ -43,6 +44,8 @@ end
 
 # A controller whose action runs a block supplied by the test.
 class ApplicationController < ActionController::Base
+  include DeviseMasquerade::Controllers::Helpers
+
   def run = render(plain: instance_exec(request.env["cloakroom"], &request.env["test.block"]).to_json)
 end
 

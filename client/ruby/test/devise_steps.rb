@@ -47,6 +47,12 @@ module DeviseSteps
     store.stub(:insist, picky, &block)
   end
 
+  # Gives the site's store other values for the readers of its Config or its Users, until the block ends.
+  def with_option(name, value, &block)
+    config = @laptop.request.env["cloakroom.request_state"].instance_variable_get(:@config)
+    (config.respond_to?(name) ? config : config.users).stub(name, ->(*) { value }, &block)
+  end
+
   def end_an_unlinked_device
     @client.end_device(@user.id, @client.call("SESSION.CREATE", "site", @user.id).to_a.flatten[3])
   end

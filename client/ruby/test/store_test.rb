@@ -8,13 +8,16 @@ require_relative "data_cases"
 require_relative "duplicate_login_cases"
 require_relative "fault_cases"
 require_relative "grace_cases"
+require_relative "history_cases"
 require_relative "id_cases"
+require_relative "impersonation_cases"
 require_relative "late_cases"
 require_relative "lifetime_cases"
 require_relative "login_cases"
 require_relative "logout_cases"
 require_relative "migration_cases"
 require_relative "nesting_cases"
+require_relative "passive_cases"
 require_relative "read_cases"
 require_relative "response_cases"
 require_relative "scope_cases"
@@ -22,15 +25,19 @@ require_relative "update_cases"
 require_relative "update_race_cases"
 require_relative "user_cases"
 require_relative "devise_test"
+require_relative "devise_history_test"
+require_relative "devise_impersonation_test"
+require_relative "devise_passive_test"
 require_relative "cable_test"
 require_relative "password_test"
 require_relative "remember_test"
 require_relative "remember_owner_test"
 require_relative "shared_cookie_test"
 
-CASES = [AddressCases, AuthAgeCases, ByIdCases, DataCases, DuplicateLoginCases, FaultCases, GraceCases, IdCases,
-         LateCases, LifetimeCases, LoginCases, LogoutCases, MigrationCases, NestingCases, ReadCases, ResponseCases,
-         ScopeCases, UpdateCases, UpdateRaceCases, UserCases].freeze
+CASES = [AddressCases, AuthAgeCases, ByIdCases, DataCases, DuplicateLoginCases, FaultCases, GraceCases,
+         HistoryCases, IdCases, ImpersonationCases, LateCases, LifetimeCases, LoginCases, LogoutCases, MigrationCases,
+         NestingCases, PassiveCases, ReadCases, ResponseCases, ScopeCases, UpdateCases, UpdateRaceCases,
+         UserCases].freeze
 
 # Runs the shared cases against the Rack store.
 class RackTest < Minitest::Test

@@ -24,6 +24,7 @@ class Site
     wait_at("early")
     user = @warden.user
     wait_at("gate")
+    @cloakroom&.passive! if params["passive"] # after the session was read
     return json(me(user)) if @request.path == "/me"
 
     change(@request.path) || own(@request.path)
@@ -49,6 +50,8 @@ class Site
     when "/renew" then renew
     when "/logout" then session.destroy
     when "/leave" then leave
+    when "/impersonate" then impersonate
+    when "/unimpersonate" then stop_impersonating
     else return
     end
     json({})
@@ -84,6 +87,18 @@ class Site
     session["flash"] = "bye"
   end
 
+  def impersonate
+    return unless @warden.user
+
+    session[:impersonator] = @warden.user
+    @warden.set_user(params["user"])
+  end
+
+  def stop_impersonating
+    employee = session.delete(:impersonator)
+    @warden.set_user(employee) if employee
+  end
+
   def own(path)
     return json({}, 501) unless @cloakroom
 
@@ -91,17 +106,20 @@ class Site
     when "/devices" then json(@cloakroom.devices.map { |device| device.meta.merge(device.to_h) })
     when "/reauth" then reauth
     when "/reset" then @cloakroom.client.end_all(params["user"]).then { log_in }
-    when "/why" then json({ reason: @cloakroom.why&.reason })
+    when "/why" then json(why)
+    when "/ends" then json({ seconds: @cloakroom.ends_in })
     else json({}, act(path) ? 200 : 404)
     end
   end
 
+  def why = { reason: nil }.merge(@cloakroom.why.to_h.slice(:reason, :detail).compact)
+
   def act(path)
     case path
     when "/incr" then @cloakroom.increment("count")
-    when "/end" then @cloakroom.end_device(params["handle"])
-    when "/end-others" then @cloakroom.end_others
-    when "/end-all" then @cloakroom.end_all
+    when "/end" then @cloakroom.end_device(params["handle"], reason: params["reason"])
+    when "/end-others" then @cloakroom.end_others(reason: params["reason"])
+    when "/end-all" then @cloakroom.end_all(reason: params["reason"])
     when "/update-all"
       @cloakroom.client.update_all_devices(params["user"], set: { params["key"] => params["value"] })
     else return false
@@ -130,7 +148,9 @@ app = Rack::Builder.app do
     redis = ENV["STORE_CLIENT"] == "connection_pool" ? ConnectionPool.new(size: 8) { connect.call } : connect.call
     switch = { keep: mode == "keep", since: Time.at(0, ENV["SWITCHED_AT"].to_i, :millisecond) } if mode != "cloakroom"
     use Rack::Session::Cloakroom, redis: redis, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch, **cookie,
-                                  secret: "a secret that is only for tests, never for a site"
+                                  secret: "a secret that is only for tests, never for a site",
+                                  impersonator: :impersonator, passive: ->(request) { request.path == "/ends" },
+                                  label: (->(user) { "#{user}@Example.org" } if ENV["STORE_LABEL"])
   end
   use Rack::Lint if mode == "cloakroom"
   use Warden::Manager

@@ -27,8 +27,12 @@ class Site < Rails::Application
   config.paths["config/routes.rb"] = "#{__dir__}/../sites/devise/routes.rb"
   config.cache_store = :file_store, "#{ENV.fetch("USERS")}/cache"
   cookie = { key: "sid", expire_after: 30.minutes }
-  if ENV.fetch("STORE_MODE") == "usual"
+  case ENV.fetch("STORE_MODE")
+  when "usual"
     config.session_store :cache_store, **cookie
+  when "plain"
+    require "redis-actionpack"
+    config.session_store :redis_store, servers: ["redis://127.0.0.1:#{ENV.fetch("STORE_PORT")}/0/session"], **cookie
   else
     config.session_store :cloakroom_store, **cookie, namespace: ENV.fetch("STORE_NAMESPACE"),
                                                      url: "redis://127.0.0.1:#{ENV.fetch("STORE_PORT")}"

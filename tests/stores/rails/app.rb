@@ -51,6 +51,8 @@ class Shop < Rails::Application
     redis = Redis.new(url: url, timeout: Integer(ENV.fetch("STORE_TIMEOUT_MS")) / 1000.0)
     sockets = { check_every: ENV.fetch("CHECK_EVERY_MS", nil), max_outage: ENV.fetch("MAX_OUTAGE_MS", nil) }.compact
     config.session_store :cloakroom_store, redis: redis, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch,
+                                           impersonator: :impersonator,
+                                           label: (->(user) { "#{user}@Example.org" } if ENV["STORE_LABEL"]),
                                            **cookie, **sockets.transform_values { |ms| ms.to_i / 1000.0 }
   end
 end
@@ -60,6 +62,7 @@ Shop.initialize!
 # Waits at the gate. An action that renders nothing answers {}.
 class ApplicationController < ActionController::Base
   before_action do
+    cloakroom&.passive! if params[:passive]
     TCPSocket.open("127.0.0.1", params[:early], &:read) if params[:early]
     warden.user
     TCPSocket.open("127.0.0.1", params[:gate], &:read) if params[:gate]
@@ -102,6 +105,18 @@ class SessionsController < ApplicationController
     set
   end
 
+  def impersonate
+    return unless warden.user
+
+    session[:impersonator] = warden.user
+    warden.set_user(params[:user])
+  end
+
+  def unimpersonate
+    employee = session.delete(:impersonator)
+    warden.set_user(employee) if employee
+  end
+
   def logout = reset_session
 
   def leave
@@ -118,17 +133,22 @@ class DevicesController < ApplicationController
 
   def devices = render(json: cloakroom.devices.map { |device| device.meta.merge(device.to_h) })
 
-  def end = cloakroom.end_device(params[:handle])
+  def end = cloakroom.end_device(params[:handle], reason: params[:reason])
 
-  def end_others = cloakroom.end_others
+  def end_others = cloakroom.end_others(reason: params[:reason])
 
-  def end_all = cloakroom.end_all
+  def end_all = cloakroom.end_all(reason: params[:reason])
 
   def reset = cloakroom.client.end_all(params[:user]).then { warden.set_user(params[:user]) }
 
   def update_all = cloakroom.client.update_all_devices(params[:user], set: { params[:key] => params[:value] })
 
-  def why = render(json: { reason: cloakroom.why&.reason })
+  def why = render(json: { reason: nil }.merge(cloakroom.why.to_h.slice(:reason, :detail).compact))
+
+  def ends
+    cloakroom.passive! # after the session was read
+    render json: { seconds: cloakroom.ends_in }
+  end
 end
 
 # Leaves it to the calls whether the session is loaded.
@@ -138,8 +158,10 @@ end
 
 Shop.routes.draw do
   get "calls", to: "calls#run"
-  %w[me set unset login renew reauth logout leave].each { |path| get path, to: "sessions##{path}" }
-  %w[incr devices end end-others end-all reset update-all why].each do |path|
+  %w[me set unset login renew reauth logout leave impersonate unimpersonate].each do |path|
+    get path, to: "sessions##{path}"
+  end
+  %w[incr devices end end-others end-all reset update-all why ends].each do |path|
     get path, to: "devices##{path.tr("-", "_")}"
   end
 end

@@ -67,6 +67,8 @@ module ActionDispatch
 
       def finish_devise(request)
         warn_of_customizations(request) unless @customizations_checked
+        state = request_state(request)
+        state.synchronize { state.logins.settle }
         remember_me(request).complete_logout
         remember_me(request).unlink_deleted_cookies
       end

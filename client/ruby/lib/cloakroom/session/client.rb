@@ -3,6 +3,7 @@
 require_relative "codec"
 require_relative "connection"
 require_relative "link_meta"
+require_relative "meta"
 require_relative "reader"
 require_relative "scope_index"
 require_relative "update"
@@ -15,10 +16,10 @@ module Cloakroom
     RecentAddress = Struct.new(:address, :seen)
 
     # An entry in a user's list of active sessions.
-    Device = Struct.new(:handle, :current, :created, :seen, :deadline, :meta, :bound, :addresses)
+    Device = Struct.new(:handle, :current, :created, :seen, :deadline, :meta, :bound, :addresses, :acting_as)
 
     # An ended session, as recorded by the +history+ policy.
-    Ending = Struct.new(:user, :handle, :reason, :by, :created, :seen, :ended, :meta, :bound, :addresses)
+    Ending = Struct.new(:user, :handle, :reason, :by, :created, :seen, :ended, :meta, :bound, :addresses, :detail)
 
     # Manages the sessions of one namespace. It works without a request, so jobs and admin pages can use it.
     class Client
@@ -26,6 +27,9 @@ module Cloakroom
       PROBE = "cloakroom.probe"
       # The store's own keys in a session's metadata, which the device list hides.
       PRIVATE_META = [LinkMeta::KEY, ScopeIndex::META_KEY].freeze
+      # The keys that a request reads with its session.
+      REQUEST_META = [*PRIVATE_META, Meta::ACTING_AS, Meta::LABEL].freeze
+      PASSWORD_CHANGED = "password changed"
       TIMES = %i[created seen deadline ended].freeze
       private_constant :TIMES
 
@@ -55,9 +59,9 @@ module Cloakroom
       # The name whose revocation ends those remember cookies of +user+ that are not linked to a device.
       def self.unlinked_cookies_name(user) = reserved("untied", user)
 
-      # +user+ and +serializer+ are the store's options. Only #update_all_devices needs them.
-      def initialize(redis, namespace, user: nil, serializer: Marshal)
-        @users = Users.new(user)
+      # +user+, +serializer+ and +impersonator+ are the store's options. Only #update_all_devices needs them.
+      def initialize(redis, namespace, user: nil, serializer: Marshal, impersonator: nil)
+        @users = Users.new(user, impersonator)
         @codec = Codec.new(serializer)
         @connection = Connection.new(redis)
         @namespace = namespace
@@ -72,27 +76,31 @@ module Cloakroom
       end
 
       # The full metadata of a user's sessions by handle, most recently used first.
-      def meta_by_handle(user) = list(user).to_h { |device| [device["handle"], Client.pairs(device["meta"])] }
+      def meta_by_handle(user, through: connection)
+        list(user, through: through).to_h { |device| [device["handle"], Client.pairs(device["meta"])] }
+      end
 
       # Whether the user has a session with this handle.
       def device?(user, handle) = !connection.call("SESSION.CHECK", namespace, "USERS", 1, user, handle).first.nil?
 
-      def end_device(user, handle)
+      # Logs one device out. +reason+ becomes the +detail+ in the history.
+      def end_device(user, handle, reason: nil)
         user = Users.name_of(user)
         revoke_unlinked_cookies(user, handle)
-        ended = call("SESSION.REVOKE", namespace, user, "HANDLE", 1, handle).positive?
+        ended = revoke(user, ["HANDLE", 1, handle], reason, "device logged out").positive?
         listener&.device_ended(handle) if ended
         ended
       end
 
       # Logs a user out everywhere, and returns the number of ended sessions. +except+ is the token of a session to
       # keep, and +handle+ its handle, which stays valid if another request replaces the token.
-      def end_all_devices(user, except: nil, handle: nil)
+      def end_all_devices(user, except: nil, handle: nil, reason: nil)
         user = Users.name_of(user)
         kept = except_option(except, handle)
-        owned = call("SESSION.REVOKE", namespace, user, "ALL", *kept)
+        default = listener&.default_reason(user) || (kept.any? ? "other devices logged out" : "logged out everywhere")
+        owned = revoke(user, ["ALL", *kept], reason, default)
         shared = ScopeIndex.new(self).find(user).sum do |owner, handles|
-          call("SESSION.REVOKE", namespace, owner, "HANDLE", handles.size, *handles, *kept)
+          revoke(owner, ["HANDLE", handles.size, *handles, *kept], reason, default)
         end
         listener&.all_ended(user, except&.to_s)
         owned + shared
@@ -110,6 +118,13 @@ module Cloakroom
       def log_out_handles(user, handles)
         command = ["SESSION.REVOKE", namespace, user, "HANDLE", handles.size, *handles]
         connection.compat.with_no_sync(command) { |args| connection.insist(*args) }
+      end
+
+      # Tells the history why the store or the framework has just logged a session out. This never fails.
+      def explain(token, text)
+        connection.compat.if_explain_supported { connection.call("SESSION.EXPLAIN", token, text, "NS", namespace) }
+      rescue Redis::BaseError
+        nil
       end
 
       def why_ended(token)
@@ -151,6 +166,13 @@ module Cloakroom
         current if current && current.namespace.to_s == namespace.to_s
       end
 
+      def revoke(user, which, reason, default_reason)
+        text = Meta.short_text(reason)
+        connection.compat.with_reason(text.empty? ? default_reason : text) do |option|
+          call("SESSION.REVOKE", namespace, user, *which, *option)
+        end
+      end
+
       # Maps a request's next id, which the server does not know yet, to the stored token.
       def stored_token(token) = listener&.stored_token(token.to_s) || token
 
@@ -171,11 +193,11 @@ module Cloakroom
         connection.call("SESSION.REVOKE", namespace, Client.unlinked_cookies_name(user), "ALL")
       end
 
-      def list(user, *options)
+      def list(user, *options, through: connection)
         cursor = "0"
         found = []
         loop do
-          cursor, page = connection.call("SESSION.LIST", namespace, user, "CURSOR", cursor, *options)
+          cursor, page = through.call("SESSION.LIST", namespace, user, "CURSOR", cursor, *options)
           found.concat(page.map { |reply| Client.pairs(reply) })
           break if cursor.to_s == "0"
         end
@@ -183,7 +205,8 @@ module Cloakroom
       end
 
       def build(type, reply)
-        values = { "bound" => 0, "addresses" => [] }.merge(Client.pairs(reply))
+        values = { "bound" => 0, "addresses" => [], "detail" => nil }.merge(Client.pairs(reply))
+        values["acting_as"] = Meta.acting_as(Client.pairs(values["meta"]))
         type.new(*type.members.map { |name| convert(name, values.fetch(name.to_s)) })
       end
 
@@ -193,7 +216,7 @@ module Cloakroom
         when :current, :bound then value == 1
         when :addresses then recent_addresses(value)
         when :meta then public_meta(value)
-        else Client.text(value)
+        else value && Client.text(value)
         end
       end
 

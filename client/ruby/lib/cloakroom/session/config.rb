@@ -6,17 +6,19 @@ module Cloakroom
   module Session
     # The configuration shared by all requests of one store.
     class Config
-      OPTIONS = %i[redis url namespace user grace serializer take_over check_every max_outage record_addresses
-                   secret].freeze
+      OPTIONS = %i[redis url namespace user impersonator label passive grace serializer take_over check_every
+                   max_outage record_addresses secret].freeze
       SECRET_BYTES = 32
       private_constant :SECRET_BYTES
 
-      attr_reader :client, :users, :codec, :grace, :lifetime, :watcher, :secret
+      attr_reader :client, :users, :codec, :grace, :lifetime, :watcher, :secret, :label, :passive
 
       def initialize(options)
         @client = connect(options)
         @users = client.users
         @codec = client.codec
+        @label = Label.new(options[:label], @users)
+        @passive = predicate(options, :passive)
         @takeover = new_takeover(options[:take_over])
         @record_addresses = flag(options, :record_addresses)
         @grace = options.fetch(:grace, 30).to_f
@@ -27,13 +29,13 @@ module Cloakroom
       end
 
       # Returns the session with the given id, or nil. Raises Replaced if the session has another id now.
-      def find(id, browser)
+      def find(id, browser, extension)
         address = browser.address if @record_addresses
         record_class = browser.socket? ? SocketRecord : Record
-        record = record_class.find(client, id, address)
+        record = record_class.find(client, id, address, extension)
         return record if record
 
-        take_over(id, browser)
+        take_over(id, browser, extension)
       end
 
       # Deletes the Redis key in which the previous session store (redis-rack) kept this session.
@@ -72,7 +74,7 @@ module Cloakroom
 
       def connect(options)
         Client.new(options[:redis] || Pool.new(options.slice(:url)), options.fetch(:namespace, "web"),
-                   **options.slice(:user, :serializer))
+                   **options.slice(:user, :serializer, :impersonator))
       end
 
       # Sinatra passes its session secret, and Rack's cookie store also accepts an array.
@@ -91,6 +93,13 @@ module Cloakroom
         raise ArgumentError, "#{name} must be true or false, not #{value.inspect}"
       end
 
+      def predicate(options, name)
+        value = options[name]
+        return value if value.nil? || value.respond_to?(:call)
+
+        raise ArgumentError, "#{name} must be a lambda that takes the request, not #{value.inspect}"
+      end
+
       def new_takeover(options)
         return unless options
         return Takeover.new(client) if options == true
@@ -98,13 +107,15 @@ module Cloakroom
         Takeover.new(client, **options)
       end
 
-      # Migrates the session that redis-rack has stored under +token+. Returns its Record, or nil.
-      def take_over(token, browser)
+      # Migrates the session that redis-rack has stored under +token+. Returns its Record, or nil. A passive
+      # request leaves the session the time that it had left.
+      def take_over(token, browser, extension)
         return unless @takeover
 
         seconds = nil
         record = @takeover.move(token, browser) do |data, ttl|
-          seconds = [ttl, lifetime].max.clamp(0, Lifetime::LONGEST).nonzero?
+          seconds = extension == :never && ttl.positive? ? ttl : [ttl, lifetime].max
+          seconds = seconds.clamp(0, Lifetime::LONGEST).nonzero?
           convert_old_session(data.transform_keys(&:to_s).compact, seconds, browser)
         end
         fit_lifetime(record, seconds, browser) if record
@@ -116,14 +127,15 @@ module Cloakroom
         user = users.names(data).first
         fields = Takeover.converting { codec.dump(data) }
         idle = seconds ? ["IDLE", seconds] : []
+        meta = browser.meta.merge({ Meta::LABEL => user && label.of(user, data, browser) }.compact)
         [user, [*idle, *Record.counted("FIELDS", fields.merge(migrated_lifetime_field(seconds))),
-                *Record.counted("META", browser.meta)]]
+                *Record.counted("META", meta)]]
       end
 
       # If the old key's TTL exceeds the default cookie lifetime, the session is treated as a "remember me" session, and
       # keeps that TTL as its custom lifetime.
       def migrated_lifetime_field(seconds)
-        return {} unless lifetime.positive?
+        return {} unless lifetime.positive? && seconds > lifetime
 
         cookie_lifetime = Lifetime.new(lifetime)
         is_custom = cookie_lifetime.choose(seconds)

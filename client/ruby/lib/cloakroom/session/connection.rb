@@ -96,6 +96,16 @@ module Cloakroom
       # Returns a client with the same settings and a separate connection.
       def new_redis = borrow(&:dup)
 
+      # Yields a Connection that another thread may use during a request. Only a single RedisClient has no lock.
+      def for_another_thread
+        return yield self unless defined?(::RedisClient) && @redis.is_a?(::RedisClient)
+
+        client = @redis.config.new_client
+        yield Connection.new(client)
+      ensure
+        client&.close
+      end
+
       private
 
       # Makes one attempt of #insist.

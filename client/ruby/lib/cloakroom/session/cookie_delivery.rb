@@ -36,7 +36,7 @@ module Cloakroom
 
       # Ends the previous sessions, and returns whether the browser needs a cookie with the id of +record+.
       def deliver(record)
-        end_previous_session(record) if @login_id && @login_id == record.token
+        end_sessions_before_login(record) if @login_id && @login_id == record.token
         end_previous_sessions unless @previous_sessions.empty?
         @delivered_id = record.token
         return false if @delivered_id.nil? || @delivered_id == @request_cookie.browser.cookie
@@ -69,6 +69,14 @@ module Cloakroom
       end
 
       private
+
+      # Ends the sessions that the login +successor+ replaces. The history tells their users from a logout.
+      def end_sessions_before_login(successor)
+        tokens = @previous_sessions.select { |session| session.user && !session.id_unusable? }.map(&:token)
+        end_previous_session(successor)
+        end_previous_sessions
+        tokens.each { |token| @config.client.explain(token, "replaced by a login") }
+      end
 
       # Ends the session of the cookie id after the login +successor+, and leaves a Placeholder. That needs an id which
       # can still be rotated. Any other session is left to #end_previous_sessions.

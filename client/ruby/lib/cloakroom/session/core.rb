@@ -7,6 +7,7 @@ require_relative "config"
 require_relative "cookie_delivery"
 require_relative "ids"
 require_relative "invariant"
+require_relative "label"
 require_relative "lifetime"
 require_relative "login"
 require_relative "login_marker"
@@ -40,9 +41,10 @@ module Cloakroom
       attr_reader :loaded_link_id
 
       # Reads the session of +id+. +browser+ provides +cookie+, +meta+ for the device list, and +warn+ for logging.
-      def self.open(config, id, browser)
+      # Record#reload describes +extension+.
+      def self.open(config, id, browser, extension = :now)
         request_cookie = RequestCookie.new(config, browser, id)
-        record = request_cookie.find_session
+        record = request_cookie.find_session(extension)
         new(config, record, request_cookie)
       end
 
@@ -51,6 +53,7 @@ module Cloakroom
         @storage = Storage.new(config, record, request_cookie)
         @next_ids = {} # The id that the next login or renewal gets, by user. The application may have seen it.
         @loaded_link_id = link_id
+        @loaded_record = @storage.record
       end
 
       # Returns a copy for another middleware. Returns nil if no browser has the id yet, because #close may end it.
@@ -68,6 +71,15 @@ module Cloakroom
 
       # The logged-in user, as recorded on the server.
       def user = @storage.record.user
+
+      # The customer whom that user impersonates, or nil.
+      def acting_as = (@storage.settings.acting_as if @storage.record.user)
+
+      # The users whose device the session is, if it has +data+: its owner, and those of other Warden scopes.
+      def users_of(data) = [*user] | (@config.users.names(data) - [acting_as])
+
+      # Whether the request still has the session that it has read, and has sent no change.
+      def untouched? = record.equal?(@loaded_record) && !record.written?
 
       # Whether the request is late: the server has replaced its cookie id. The browser may or may not get the new one.
       def cookie_was_replaced? = request_cookie.cookie_was_replaced?
@@ -88,10 +100,7 @@ module Cloakroom
 
       # Applies the request's own Update to its copy of the session, if the update has reached that session.
       def apply_update(update)
-        return unless user
-        return unless user == update.user || @config.users.names(data).include?(update.user)
-
-        @storage.apply_update(update)
+        @storage.apply_update(update) if user && users_of(data).include?(update.user)
       end
 
       # The id that the browser will have after #commit.
@@ -178,9 +187,10 @@ module Cloakroom
       # The Unix time at which the session got its #link_id, or 0.
       def linked_since = LinkMeta.since(settings[LinkMeta::KEY])
 
-      # Continues with the Record of a remembered device.
-      def resume_device(found)
+      # Continues with the Record of a remembered device, whose user +data+ name.
+      def resume_device(found, data = nil)
         @storage.resume_device(found)
+        settings.label(user, data) if data
         clear_scheduled
       end
 
@@ -190,7 +200,7 @@ module Cloakroom
       # Stores a LinkMeta value in the committed session. That can lengthen its life, so its scopes are indexed again.
       def store_link(link_meta)
         @storage.store_link(link_meta)
-        ScopeIndex.new(@config.client).add(@config.users.names(data) - [user], user, settings)
+        ScopeIndex.new(@config.client).add(users_of(data) - [user], user, settings)
       end
 
       # Saves before the commit. A new user is logged in to a separate session, so that the server can refuse the login
@@ -256,24 +266,18 @@ module Cloakroom
       # Brings the timeouts and metadata up to date for the commit. Returns whether the cookie's lifetime has changed.
       def prepare_settings(data, seconds)
         @storage.settings = settings.after_login(anonymous: !user) if new_user?
+        settings.acting_as = @login.acting_as if @login
         owner = next_user
-        lifetime_changed = settings.choose_lifetime(seconds, keep_short: owner && !@login)
+        lifetime_changed = settings.choose_lifetime(seconds, keep_short: owner && (!@login || @login.switch?))
         index_scopes(owner, data, @login || lifetime_changed) if owner
         lifetime_changed
       end
 
-      # Indexes the session's other Warden users before they are saved, and again whenever the session may live longer.
       def index_scopes(owner, data, may_live_longer)
-        indexed = settings[ScopeIndex::META_KEY]
-        return if indexed.empty? && !@config.users.scopes?
+        return if settings[ScopeIndex::META_KEY].empty? && !@config.users.scopes?
 
-        others = @config.users.names(data) - [owner]
-        wanted = ScopeIndex.dump(others)
-        needs_longer_entries = may_live_longer && others.any?
-        return if wanted == indexed && !needs_longer_entries
-
-        settings[ScopeIndex::META_KEY] = wanted
-        ScopeIndex.new(@config.client).add(others, owner, settings)
+        others = @config.users.names(data) - [owner, settings.acting_as]
+        ScopeIndex.new(@config.client).update(others, owner, settings, may_live_longer)
       end
 
       def classify_early_save(fields)
@@ -321,7 +325,7 @@ module Cloakroom
         # Another user's login begins a new session, and so does not continue the one that was reset.
         changes_user = user && new_user?
         @storage.continue_after_reset(fields, @login) if was_reset? && !changes_user
-        @storage.log_in(id, fields, @login)
+        @login.switch? ? @storage.switch_user(id, fields) : @storage.log_in(id, fields, @login)
         clear_scheduled
       end
 

@@ -47,6 +47,13 @@ module Cloakroom
 
       def resend_due? = !seconds.nil? && Time.now.to_i >= @resend_at.to_i
 
+      # The seconds until the browser drops the cookie that was sent last, or nil if that is not known.
+      def cookie_seconds_left(resent_if_due:)
+        return seconds if resent_if_due && resend_due?
+
+        @resend_at.to_i - (seconds / 20) + seconds - Time.now.to_f if seconds && @resend_at
+      end
+
       # Schedules the next resend for a cookie that is sent now, and returns the lifetime field as a Hash. The next
       # resend comes after +grace+, because until then requests may still use the old id.
       def next_field(grace = 0)

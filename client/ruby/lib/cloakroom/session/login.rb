@@ -8,11 +8,16 @@ module Cloakroom
     #              :reauth      the session, and a further credential that the request has checked
     #              :session     only the session
     #              :cookie      a remember cookie
+    #              :switch      nothing, because this is no login: the owner begins or ends an impersonation
     #   began    when the check began, as an AuthAge.now or a Time. The server refuses the login if the user was logged
     #            out everywhere since, by the rule "a revocation refuses earlier logins"
     #   limited  whether the session limit applies; false if the login replaces another session of the user
     #   written  the keys that the request has assigned, even if their values did not change
-    Login = Struct.new(:user, :proof, :began, :limited, :written, keyword_init: true) do
+    #   data     session data that name the user, for her Label
+    #   acting_as  the customer whom the user impersonates from now on, or nil
+    Login = Struct.new(:user, :proof, :began, :limited, :written, :data, :acting_as, keyword_init: true) do
+      def switch? = proof == :switch
+
       # Whether the request has checked no credential. An automatic login never joins a duplicate login.
       def automatic? = %i[session cookie].include?(proof)
 

@@ -3,14 +3,18 @@
 require "rack/session/abstract/id"
 require_relative "cable"
 require_relative "core"
+require_relative "adapter/activity"
 require_relative "adapter/browser"
 require_relative "adapter/changes"
 require_relative "adapter/contents"
 require_relative "adapter/credentials"
 require_relative "adapter/device_call_listener"
 require_relative "adapter/edits"
+require_relative "adapter/failed_save"
 require_relative "adapter/hooks"
+require_relative "adapter/impersonation"
 require_relative "adapter/logins"
+require_relative "adapter/logouts"
 require_relative "adapter/other_session"
 require_relative "adapter/request_api"
 require_relative "adapter/request_state"
@@ -43,6 +47,7 @@ module Cloakroom
 
         outer_env = env.slice(*ENV_KEYS) if earlier&.surrounds?(browser)
         state = begin_request(env, browser, earlier)
+        browser.mark_passive if @config.passive&.call(browser.request)
         Client.reporting_to(DeviceCallListener.new(state)) { super }
       ensure
         state&.close
@@ -78,7 +83,7 @@ module Cloakroom
 
         data = Contents.storable(data)
         if state.committing?
-          write_at_commit(request, data)
+          write_at_commit(request, data) unless state.browser.passive? && state.activity.bookkeeping_only?(data)
         else
           state.contents.restore(data)
           state.save

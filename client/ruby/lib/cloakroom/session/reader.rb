@@ -22,6 +22,22 @@ module Cloakroom
         @connection.compat.with_joined(@namespace, token, options) { read_joined(token, options) }
       end
 
+      # Like #read, but does not extend the session. If that is due, yields the milliseconds that the session has left.
+      # An older server extends it at once.
+      def read_unextended(token, options)
+        compat = @connection.compat
+        compat.with_joined(@namespace, token, options) do
+          compat.with_no_extend do |added|
+            elements = read_joined(token, options + added)
+            next elements if elements.nil? || added.empty?
+
+            ttl, quiet = elements.slice!(3, 2)
+            yield ttl.to_i if quiet == "0"
+            elements
+          end
+        end
+      end
+
       # The Revision of a user's session, or nil. This does not extend the session, and needs version 0.5.0.
       def by_handle(user, handle)
         reply = @connection.call("SESSION.READ", @namespace, user, handle)

@@ -2,6 +2,7 @@
 
 require_relative "invariant"
 require_relative "kept_updates"
+require_relative "record_expiry"
 require_relative "record_rotations"
 require_relative "record_state"
 require_relative "record_writes"
@@ -19,6 +20,7 @@ module Cloakroom
     #   private_meta  the store's own entries in the session's metadata
     class Record
       include KeptUpdates
+      include RecordExpiry
       include RecordRotations
       include RecordState
       include RecordWrites
@@ -29,7 +31,7 @@ module Cloakroom
       attr_reader :token, :user, :handle, :private_meta
       attr_accessor :fields
 
-      def self.find(client, token, address = nil) = new(client, token).reload(address)
+      def self.find(client, token, address = nil, extension = :now) = new(client, token).reload(address, extension)
 
       # Creates an internal session, which no browser gets and which is exempt from the session limit.
       def self.create_internal(client, user, *options)
@@ -69,9 +71,10 @@ module Cloakroom
       def blank = Record.new(@client)
 
       # Reads the session into this record, and tells the server the client's +address+. Returns nil if the session has
-      # ended, and raises Replaced if it has another id.
-      def reload(address = nil)
-        elements = read(address)
+      # ended, and raises Replaced if it has another id. +extension+ says when the read extends the session: :now,
+      # :never, or :later, which leaves it to #extend_idle_timeout.
+      def reload(address = nil, extension = :now)
+        elements = read(address, extension)
         return unless elements
 
         revision = Revision.parse(elements)
@@ -118,17 +121,11 @@ module Cloakroom
         !details.nil? && details.fetch("reauth").zero?
       end
 
-      # Extends the absolute timeout if it would expire within +seconds+. Returns false if a preset does not let the
-      # session live so long. Only the decision to ask the server depends on the clock of this machine.
-      def fit_lifetime(seconds)
-        tolerance = [seconds / 20.0, 60].min
-        enough_ms = (seconds - tolerance) * 1000
-        return true if lasts_for?(enough_ms)
+      # The Time of the last password check, or nil if the session has ended.
+      def authenticated_at = peek&.then { |details| Time.at(0, details["auth_at"], :millisecond) }
 
-        extend_absolute_timeout(seconds)
-        remaining_ms = call("TOUCH")
-        remaining_ms >= enough_ms
-      end
+      # Whether this request has sent a change, which also extends the session.
+      def written? = @written
 
       def command(name, *args) = ["SESSION.#{name}", token, *args, "NS", @client.namespace]
 
@@ -140,7 +137,12 @@ module Cloakroom
 
       def call(*args) = @connection.call(*command(*args))
 
-      def read(address = nil) = @client.reader.read(token, address ? ["NOREUSE", "FROM", address] : NO_REUSE)
+      def read(address = nil, extension = :now)
+        options = address ? ["NOREUSE", "FROM", address] : NO_REUSE
+        return @client.reader.read_unextended(token, options) { |ttl| @ttl_at_read = ttl } if extension == :later
+
+        @client.reader.read(token, extension == :never ? ["NOTOUCH", *options] : options)
+      end
 
       # Returns the session's times and other details, without its data. Returns nil if the session has ended.
       def read_details(*options)
@@ -175,28 +177,8 @@ module Cloakroom
         @user = user
         @fields = fields
         @revision = Revision.new(@version, fields)
+        @written = true
         @state = State.of(user)
-      end
-
-      # Whether the session is known to last long enough. An anonymous session is checked without TOUCH, which would
-      # count as its first read and so lift the policy's +anon-unread+.
-      def lasts_for?(milliseconds)
-        return true if @deadline && @deadline >= (Lifetime.real_time * 1000) + milliseconds
-        return false if user
-
-        times = read_details("NOTOUCH")
-        lifetime_ms = times ? times["deadline"] - times["seen"] : 0
-        lifetime_ms >= milliseconds
-      end
-
-      # Moves the absolute timeout to +seconds+ from now, if it is what limits the session. ABS counts from the login.
-      def extend_absolute_timeout(seconds)
-        times = read_details
-        return unless times && times["deadline"] == times["abs"]
-
-        login_time = times.values_at("created", "auth_at").max
-        age = ((times["seen"] - login_time) / 1000.0).ceil
-        with_logout_check(["ABS", age + seconds]) { |args| call("SET", *args) }
       end
     end
   end

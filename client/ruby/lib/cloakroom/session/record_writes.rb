@@ -75,6 +75,7 @@ module Cloakroom
       def remove_user(fields, *options)
         Invariant.check(user, "only a user's session is logged out")
         @version = send_logout(fields, options)
+        @written = true
         @fields = fields
         @revision = Revision.new(@version, fields)
         @user = nil
@@ -122,6 +123,7 @@ module Cloakroom
         changes.each_key { |name| @overwritten[name] = @fields[name] unless @overwritten.key?(name) }
         @fields = fields
         @deadline = nil
+        @written = true
       end
 
       def update_conditionally(fields, changes, options, grace)

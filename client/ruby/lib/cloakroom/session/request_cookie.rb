@@ -55,11 +55,11 @@ module Cloakroom
         login_marker.store(WINDOW_SECONDS) if @was_anonymous && login.proof == :credential
       end
 
-      # Returns the Record of the cookie id, or nil.
-      def find_session
+      # Returns the Record of the cookie id, or nil. Record#reload describes +extension+.
+      def find_session(extension)
         return unless well_formed?
 
-        record = @config.find(@id, browser)
+        record = @config.find(@id, browser, extension)
         @state = :had_session if record
         @was_anonymous = record && record.user.nil?
         record

@@ -14,7 +14,7 @@ module Cloakroom
         meta = take_pairs(elements.shift(2 * meta_size.to_i))
         fields = take_pairs(elements)
         user = user.empty? ? nil : user.force_encoding(Encoding::UTF_8)
-        new(version.to_i, fields, user, handle.force_encoding(Encoding::UTF_8), meta.slice(*Client::PRIVATE_META))
+        new(version.to_i, fields, user, handle.force_encoding(Encoding::UTF_8), meta.slice(*Client::REQUEST_META))
       end
 
       # Empties an array of names and values into a Hash.

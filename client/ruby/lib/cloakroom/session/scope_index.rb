@@ -32,6 +32,16 @@ module Cloakroom
         end
       end
 
+      # Indexes a session's secondary +users+ before they are saved, and again whenever the session may live longer.
+      def update(users, owner, settings, may_live_longer)
+        wanted = ScopeIndex.dump(users)
+        needs_longer_entries = may_live_longer && users.any?
+        return if wanted == settings[META_KEY] && !needs_longer_entries
+
+        settings[META_KEY] = wanted
+        add(users, owner, settings)
+      end
+
       # Returns the handles of the sessions that have +user+ in a secondary scope, by owner.
       def find(user)
         owners = @client.meta_by_handle(Client.reserved("scope", user)).values.map { |meta| meta["owner"] }.uniq

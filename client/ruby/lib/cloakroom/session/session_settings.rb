@@ -19,11 +19,16 @@ module Cloakroom
       # have the private entries of its previous user. The login clears them.
       def after_login(anonymous:)
         settings = SessionSettings.new(@config, @browser)
-        @private_meta.each_key { |name| settings[name] = "" } if anonymous
+        @private_meta.each { |name, value| settings[name] = "" unless value.empty? } if anonymous
         settings
       end
 
-      def after_logout = SessionSettings.new(@config, @browser, private_meta: @private_meta)
+      # Servers before 0.7.0 do not clear the customer and the label by themselves.
+      def after_logout
+        settings = SessionSettings.new(@config, @browser, private_meta: @private_meta)
+        [Meta::ACTING_AS, Meta::LABEL].each { |name| settings.change(name, "") }
+        settings
+      end
 
       # Reads an entry of the private metadata.
       def [](name) = @private_meta.fetch(name, "")
@@ -31,6 +36,24 @@ module Cloakroom
       def []=(name, value)
         @private_meta = @private_meta.merge(name => value)
         @unsaved_meta[name] = value
+      end
+
+      # Like #[]=, but sends nothing if the entry has this value.
+      def change(name, value)
+        self[name] = value if self[name].b != value.b
+      end
+
+      # The customer whom the session's owner impersonates, or nil.
+      def acting_as = Meta.acting_as(@private_meta)
+
+      def acting_as=(customer)
+        change(Meta::ACTING_AS, customer.to_s)
+      end
+
+      # Gives the session the label of its owner +user+, whom +data+ name, if the option +label+ finds one.
+      def label(user, data)
+        text = @config.label.of(user, data, @browser)
+        change(Meta::LABEL, text) if text
       end
 
       def meta_changed? = @unsaved_meta.any?
@@ -43,7 +66,7 @@ module Cloakroom
 
       # Prepares the metadata for a new session, to which no remember cookie is linked yet.
       def prepare_new_session
-        @private_meta = @private_meta.except(LinkMeta::KEY)
+        @private_meta = @private_meta.except(LinkMeta::KEY).reject { |_, value| value.empty? }
         @unsaved_meta = @private_meta.dup
       end
 

@@ -92,13 +92,28 @@ module Cloakroom
 
       def log_in(id, wanted, login)
         @config.delete_old_key(record.token)
+        settings.label(login.user, login.data)
         result = LoginWriter.new(request_cookie, record, settings, login).log_in(id, wanted)
         adopt_login(result, login)
+      end
+
+      # Begins or ends an impersonation, which is a renewal without a grace period. By the rule "a form can be sent
+      # twice", a request whose duplicate was faster continues in that one's session.
+      def switch_user(id, wanted)
+        renew(id, wanted, 0)
+      rescue Gone
+        duplicate = request_cookie.find_recent_duplicate(record.user) if id == request_cookie.derived_id(record.user)
+        raise unless duplicate && Meta.acting_as(duplicate.private_meta) == settings.acting_as
+
+        switch_to(duplicate)
+        record_shared_login
       end
 
       # Stores a login before the commit. The browser's session and its settings stay valid in case the request fails.
       def log_in_early(id, wanted, login)
         login_settings = settings.after_login(anonymous: !record.user)
+        login_settings.acting_as = login.acting_as
+        login_settings.label(login.user, login.data)
         result = LoginWriter.new(request_cookie, record, login_settings, login).log_in_without_rotating(id, wanted)
         @settings = login_settings
         adopt_login(result, login)
@@ -119,6 +134,7 @@ module Cloakroom
         @delivery.mark_delivered(found)
         request_cookie.use_resumed_id(found.token)
         settings.force_write
+        settings.acting_as = nil # Servers before 0.7.0 do not clear it by themselves.
         settings.fit_lifetime(found) unless found.id_unusable?
       end
 

@@ -4,6 +4,10 @@ module Cloakroom
   module Session
     # Validates the changes of one update_all_devices call, and applies them to all of the user's sessions.
     class Update
+      # A session that the update reaches. +acting_as+ is the customer whom its owner impersonates, or nil.
+      Target = Struct.new(:owner, :handle, :acting_as)
+      private_constant :Target
+
       attr_reader :user
 
       def initialize(client, user, set, remove)
@@ -21,11 +25,11 @@ module Cloakroom
       # Applies the update, and returns the number of updated sessions.
       def run
         check_keys
-        shared = shared_sessions
-        devices = [user].product(@client.meta_by_handle(user).keys) + shared
-        check_sessions(devices)
-        count = store_in_all(shared)
-        devices.each { |owner, handle| reveal_to_replaced_ids(owner, handle) }
+        own = targets_of(user)
+        shared = ScopeIndex.new(@client).find(user).flat_map { |owner, handles| targets_of(owner, handles) }
+        check_sessions(own + shared)
+        count = store_in_all(own, shared)
+        (own + shared).each { |target| reveal_to_replaced_ids(target) }
         count
       rescue Redis::CommandError => e
         raise e.exception([e.message, *advice(e.message)].join(". ")), cause: nil
@@ -38,6 +42,14 @@ module Cloakroom
 
       def apply_to_data(data) = data.except(*@removed).merge(values)
 
+      # The update for a session in which the user impersonates somebody. It must grant nothing on the customer's pages,
+      # so it removes the keys that it sets elsewhere.
+      def for_impersonation = Update.new(@client, user, {}, keys)
+
+      protected
+
+      def changes = @removed.to_h { |name| [name, nil] }.merge(@fields)
+
       private
 
       def name(key)
@@ -46,8 +58,12 @@ module Cloakroom
         raise ArgumentError, "a session's key must be a string or a symbol, not #{key.class}"
       end
 
-      # The owner and handle of each session in which the user is logged in under a secondary scope.
-      def shared_sessions = ScopeIndex.new(@client).find(user).flat_map { |owner, handles| [owner].product(handles) }
+      # The sessions of +owner+: all of them, or those with +handles+.
+      def targets_of(owner, handles = nil)
+        metas = @client.meta_by_handle(owner)
+        metas = metas.slice(*handles) if handles
+        metas.map { |handle, meta| Target.new(owner, handle, Meta.acting_as(meta)) }
+      end
 
       # The new values, decoded as a request will load them.
       def values = @client.codec.load(@fields)
@@ -56,6 +72,7 @@ module Cloakroom
         raise ArgumentError, "update_all_devices needs a key to set or to remove" if keys.empty?
 
         refuse(keys & [Lifetime::FIELD], "it belongs to the store")
+        refuse(keys.select { |key| @users.impersonation_keys.key?(key) }, "it names the session's impersonator")
         refuse(@fields.keys & @removed, "it is both set and removed")
         refuse(keys.select { |key| @users.key?(key) || names_user?(values.slice(key)) })
       end
@@ -69,10 +86,10 @@ module Cloakroom
 
       # Validates the changes against each stored session. Only real data reveals which keys the +user+ option reads,
       # and whether the serializer is the right one.
-      def check_sessions(devices)
-        devices.each do |owner, handle|
-          fields = @client.reader.by_handle(owner, handle)&.fields.to_h.except(Lifetime::FIELD)
-          check_user(decode(fields, owner, handle)) if fields.any?
+      def check_sessions(targets)
+        targets.each do |target|
+          fields = @client.reader.by_handle(target.owner, target.handle)&.fields.to_h.except(Lifetime::FIELD)
+          check_user(decode(fields, target)) if fields.any?
         end
       end
 
@@ -90,14 +107,14 @@ module Cloakroom
         false
       end
 
-      def decode(fields, owner, handle)
+      def decode(fields, target)
         data = @client.codec.load(fields)
-        raise KeyError, "no key names the user" unless @users.names(data).include?(owner)
+        raise KeyError, "no key names the user" if (@users.names(data) & [target.owner, target.acting_as]).empty?
 
         data
       rescue StandardError
-        raise ArgumentError, "update_all_devices cannot read the user of session #{handle}: give Client.new the " \
-                             "store's options user: and serializer:, or end the session if another store wrote it"
+        raise ArgumentError, "update_all_devices cannot read the user of session #{target.handle}: give Client.new " \
+                             "the store's options user: and serializer:, or end the session if another store wrote it"
       end
 
       # Raises an ArgumentError if there are any +names+.
@@ -107,22 +124,27 @@ module Cloakroom
         raise ArgumentError, "update_all_devices cannot change #{names.map(&:inspect).join(", ")}: #{reason}"
       end
 
-      def changes = @removed.to_h { |name| [name, nil] }.merge(@fields)
+      def changes_for(target) = target.acting_as ? for_impersonation.changes : changes
 
-      def store_in_all(shared)
-        own_count = store(changes, user, "ALL")
-        shared_count = shared.sum { |owner, handle| store(changes, owner, "HANDLE", handle) }
-        own_count + shared_count
+      def store_in_all(own, shared)
+        return store_in_each(own + shared) if own.any?(&:acting_as)
+
+        store(changes, user, "ALL") + store_in_each(shared)
+      end
+
+      def store_in_each(targets)
+        targets.sum { |target| store(changes_for(target), target.owner, "HANDLE", target.handle) }
       end
 
       # Applies the update to the Grace snapshots too. By the rule "an update of all sessions stays", a superseded id
       # must see it.
-      def reveal_to_replaced_ids(owner, handle)
+      def reveal_to_replaced_ids(target)
+        owner, handle = target.to_a
         ConditionalWrite.retry_on_conflict do
           stored = @client.reader.by_handle(owner, handle)
           next unless stored
 
-          change = stored.with_grace({}, stored.grace.reveal(changes))
+          change = stored.with_grace({}, stored.grace.reveal(changes_for(target)))
           store(change, owner, "HANDLE", handle, "IFVER", stored.version) if change.any?
         end
       end

@@ -1,5 +1,8 @@
 # frozen_string_literal: true
 
+require_relative "impersonation_keys"
+require_relative "warden_user"
+
 module Cloakroom
   module Session
     # Finds the logged-in users with the +user+ option, which is a session key, a callable, or nil for Warden.
@@ -7,7 +10,7 @@ module Cloakroom
     class Users
       WARDEN_KEY = /\Awarden\.user\.(.+)\.key\z/
       MAIN_SCOPES = %w[default user].freeze
-      private_constant :WARDEN_KEY, :MAIN_SCOPES
+      private_constant :MAIN_SCOPES
 
       # Converts a user id to a string. A record's +to_s+ is rejected: two users may share it, and it may change.
       def self.name_of(id)
@@ -25,9 +28,12 @@ module Cloakroom
       end
       private_class_method :value?
 
-      def initialize(rule)
+      attr_reader :impersonation_keys
+
+      def initialize(rule, impersonator = nil)
         @key = rule.to_s unless rule.nil? || rule.respond_to?(:call)
         @rule = @key ? ->(data) { data[@key] } : rule
+        @impersonation_keys = ImpersonationKeys.new(impersonator, self)
       end
 
       # Whether this session key holds a logged-in user.
@@ -45,11 +51,24 @@ module Cloakroom
         names
       end
 
-      # Returns the session data without the keys that identify a user.
-      def strip(data)
-        return data if names(data).empty?
+      # Returns the first of the users +names+ who has the id +value+, in any scope.
+      def find(value, names)
+        wanted = id(value)
+        names.find { |name| name == wanted || (scopes? && name.partition(":").last == wanted) }
+      end
 
-        rest = data.select { |key, value| names(key => value).empty? }
+      # Returns the WardenUser in +data+ who is the user +name+, or nil.
+      def warden_user(data, name)
+        found = data.find { |key, value| warden_key?(key) && names(key => value) == [name] }
+        WardenUser.new(*found) if found
+      end
+
+      # Returns the session data without the keys that identify a user, or lead back to an impersonator.
+      def strip(data)
+        marker = impersonation_keys.option
+        return data.key?(marker) ? data.except(marker) : data if names(data).empty?
+
+        rest = impersonation_keys.strip(data).select { |key, value| names(key => value).empty? }
         names(rest).empty? ? rest : {}
       end
 

@@ -14,7 +14,9 @@ module Cloakroom
       DERIVED_ID_SALT = "cloakroom twins"
       PURPOSE_HEADERS = %w[HTTP_SEC_PURPOSE HTTP_PURPOSE HTTP_X_SEC_PURPOSE].freeze
       PAGE_DESTINATIONS = %w[document frame iframe].freeze
-      private_constant :COOKIE_IN_TRANSIT, :DERIVED_ID_SALT, :PURPOSE_HEADERS, :PAGE_DESTINATIONS
+      # The mark is in the environment, so that it holds for all middlewares of the request.
+      PASSIVE = "cloakroom.passive"
+      private_constant :COOKIE_IN_TRANSIT, :DERIVED_ID_SALT, :PURPOSE_HEADERS, :PAGE_DESTINATIONS, :PASSIVE
 
       attr_reader :request
 
@@ -38,6 +40,10 @@ module Cloakroom
       def secret
         @store.send(:secret) || request.get_header("action_dispatch.key_generator")&.generate_key(DERIVED_ID_SALT)
       end
+
+      def mark_passive = request.set_header(PASSIVE, true)
+
+      def passive? = request.env.key?(PASSIVE)
 
       def socket? = request.get_header("HTTP_UPGRADE").to_s.casecmp?("websocket")
 

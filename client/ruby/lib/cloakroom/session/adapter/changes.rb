@@ -28,9 +28,9 @@ module Cloakroom
           saves_at_once = after_response? && !@contents.options[:skip]
           before = @contents.data if saves_at_once
           result = yield
-          @logins.edits.record_written(written)
+          @logins.keys_written(written)
           @logins.edits.record_assigned(assigned) if assigned
-          @logins.key_deleted(deleted) if deleted
+          @logins.logouts.key_deleted(deleted) if deleted && @state.users.key?(deleted)
           save_at_once(before) if saves_at_once
           result
         end

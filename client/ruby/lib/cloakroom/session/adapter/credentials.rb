@@ -38,6 +38,14 @@ module Cloakroom
         users.each { |user| @password_times[user] = began }
       end
 
+      # Records that the request has given +users+ a new password.
+      def record_new_password(users)
+        record_password(users, AuthAge.now)
+        @new_passwords = [*@new_passwords, *users]
+      end
+
+      def new_password?(user) = @new_passwords&.include?(user)
+
       # Records the request's own "log out everywhere", which must not refuse its login.
       def record_own_revocation(user)
         @own_revocations |= [user]

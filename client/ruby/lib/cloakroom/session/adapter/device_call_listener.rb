@@ -27,6 +27,9 @@ module Cloakroom
         core.record.handle
       end
 
+      # The reason for a call that ends the sessions of +user+ and names none, or nil for the call's own.
+      def default_reason(user) = (Client::PASSWORD_CHANGED if credentials.new_password?(user))
+
       def device_ended(handle)
         @state.discard if @state.opened? && handle == core.record.handle
       end
@@ -34,7 +37,7 @@ module Cloakroom
       # +except+ is the id of the session that the call has kept, or nil.
       def all_ended(user, except)
         credentials.record_own_revocation(user)
-        return unless @state.opened? && [core.user, *users.names(data)].include?(user)
+        return unless @state.opened? && device_of?(user)
 
         is_kept = except && core.id?(except)
         @state.discard unless is_kept
@@ -43,8 +46,9 @@ module Cloakroom
       # Applies update_all_devices to the request's own session. An unopened session loads the change later.
       def all_updated(update)
         @state.synchronize do
-          next unless @state.opened? && users.names(data).include?(update.user)
+          next unless @state.opened? && device_of?(update.user) && users.names(data).any?
 
+          update = update.for_impersonation if core.acting_as
           core.apply_update(update)
           @state.contents.restore(update.apply_to_data(data))
         end
@@ -55,6 +59,9 @@ module Cloakroom
       def core = @state.core
 
       def data = @state.contents.data
+
+      # The session is no device of a customer, even if the request has only just begun to impersonate her.
+      def device_of?(user) = (core.users_of(data) - [@state.logins.roles&.customer]).include?(user)
     end
   end
 end

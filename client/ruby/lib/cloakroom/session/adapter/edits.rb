@@ -9,6 +9,8 @@ module Cloakroom
 
       # All keys that the request has given a value, even if it is the same as before.
       attr_reader :written
+      # The data that the session had, and their users.
+      attr_reader :before, :users_before
 
       # +before+ is the baseline for detecting changes. The session object has its own copy.
       def initialize(config, before)

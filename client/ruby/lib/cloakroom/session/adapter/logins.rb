@@ -9,7 +9,7 @@ module Cloakroom
     #
     # A logout takes one of three ways:
     #
-    # - Warden's +logout+ with a scope, as in Devise's <tt>sign_out(:user)</tt>, deletes the key. #key_deleted then
+    # - Warden's +logout+ with a scope, as in Devise's <tt>sign_out(:user)</tt>, deletes the key. Logouts then
     #   calls Core#remove_user for the owner, or Core#remove_scope for another user.
     # - Its +logout+ without a scope, as in Devise's logout action by default, does so for each scope that it has
     #   loaded. It then calls +reset_session+, which reaches Core#reset through RequestState#delete.
@@ -38,12 +38,19 @@ module Cloakroom
         @baseline = data
         @edits = nil
         @automatic_logins = nil
+        @impersonation&.reset
+      end
+
+      # Runs before the application gets the session's data.
+      def prepare_load
+        impersonation.check_employee if core.acting_as
       end
 
       # Like #record_stored, but finds the users at once, because the application may change the values in place.
       def record_loaded(data)
         record_stored(data)
         edits
+        impersonation if @users.impersonation_keys.marked?(data)
       end
 
       def edits
@@ -55,26 +62,39 @@ module Cloakroom
         @automatic_logins = [*@automatic_logins, login]
       end
 
-      # If the deleted +key+ named a stored user, logs that user out at once. Warden's data for the scope go too.
-      def key_deleted(key)
-        return unless @users.key?(key) && core.user && core.record.fields.key?(key)
-
-        keys = [key, key.sub(/\.key\z/, ".session")] - data.keys
-        @owner_logged_out = @users.names(data).none?(core.user)
-        if @owner_logged_out
-          remove_owner(keys)
-        else
-          core.remove_scope(keys)
-        end
+      def logouts
+        @logouts ||= Logouts.new(@state)
       end
 
-      def owner_logged_out? = @owner_logged_out
+      def owner_logged_out? = @logouts&.owner_logged_out?
+
+      def impersonation
+        @impersonation ||= Impersonation.new(@state)
+      end
+
+      # Whether the session or the request has shown a sign of an impersonation. Other requests pay nothing for it.
+      def impersonation? = !@impersonation.nil?
+
+      # The Impersonation::Roles that the session will have, or nil.
+      def roles(data = nil) = @impersonation&.roles(data || @contents.data)
+
+      def keys_written(keys)
+        edits.record_written(keys)
+        impersonation if keys.any? { |key| @users.impersonation_keys.marker?(key) }
+      end
+
+      # Completes the request's logouts, unless they were part of a switch, and an impersonation that has ended.
+      def settle
+        found = @impersonation&.settle
+        @logouts&.complete(except: found ? [found.employee, *found.customer, *core.acting_as] : [])
+      end
+
+      # The users +names+ of +data+ whom the request has logged in, be it again.
+      def arrivals(data, names) = names - edits.carried_users(data, except_assigned: login_announced?)
 
       # Whether the application has made a login, including one in another scope or a repeated one by the same user. The
-      # login of a remember cookie does not count.
-      def login_made?(data = @contents.data, names = @users.names(data))
-        explicit_login?(data, names) || edits.assigned(data).any? { |key| bypass_login?(key, data) }
-      end
+      # login of a remember cookie does not count, nor does a switch.
+      def login_made?(data = @contents.data) = !roles(data) && user_assigned?(data, @users.names(data))
 
       # Whether a user has logged in with a credential of her own, such as a password.
       def credential_login?(data = @contents.data)
@@ -91,26 +111,17 @@ module Cloakroom
 
       # Schedules the login or renewal that +data+ implies, and returns the resulting owner. Writes nothing.
       def schedule(data = @contents.data)
-        names = @users.names(data)
-        user = core.user
-        owner = names.include?(user) ? user : names.first
         core.cancel_scheduled
-        login_made = login_made?(data, names)
-        if owner && (login_made || owner != user)
-          login = login_made ? login_by_application(owner, data) : automatic_login(owner)
-          core.schedule_login(login)
-        else
-          grace = renewal_grace(owner, data, login_made)
-          core.schedule_renewal(grace) if grace
-        end
-        owner
+        found = @impersonation&.roles(data)
+        found ? schedule_roles(found, data) : schedule_logins(data)
       end
 
       # Like #schedule, but also completes a logout that has cleared or overwritten the user's key.
       def prepare_save(data, keep_empty:)
+        @impersonation&.check_entering(data)
         owner = schedule(data)
         return if owner
-        return unless core.user || @owner_logged_out
+        return unless core.user || owner_logged_out?
 
         if data.empty? && !keep_empty
           core.log_out
@@ -140,24 +151,51 @@ module Cloakroom
 
       def options = @contents.options
 
-      def remove_owner(keys)
-        core.remove_user(keys)
-        # After the response, the other Warden scopes are logged out too, because keeping them would need a new cookie.
-        @contents.restore(@users.strip(data)) if @state.sent?
+      def schedule_logins(data)
+        names = @users.names(data)
+        user = core.user
+        owner = names.include?(user) ? user : names.first
+        login_made = user_assigned?(data, names)
+        if owner && (login_made || owner != user)
+          core.schedule_login(login_made ? login_by_application(owner, data) : automatic_login(owner, data))
+        else
+          grace = renewal_grace(owner, data, login_made)
+          core.schedule_renewal(grace) if grace
+        end
+        owner
+      end
+
+      # An employee of a second Warden scope becomes the session's owner first, so that his block reaches it.
+      def schedule_roles(roles, data)
+        employee, customer, began = roles.to_a
+        if employee != core.user
+          login = automatic_login(employee, customer ? edits.before : data, began)
+          core.schedule_login(login.tap { login.acting_as = customer })
+        elsif customer != core.acting_as
+          core.schedule_login(Login.new(user: employee, proof: :switch, acting_as: customer))
+        else
+          grace = renewal_grace(employee, data, user_assigned?(data, @users.names(data)))
+          core.schedule_renewal(grace) if grace
+        end
+        employee
+      end
+
+      def user_assigned?(data, names)
+        explicit_login?(data, names) || edits.assigned(data).any? { |key| bypass_login?(key, data) }
       end
 
       def login_by_application(owner, data)
         by_cookie = automatic_login_of(owner)
         Login.new(user: owner, proof: proof(data), began: credentials.began(owner),
-                  limited: !by_cookie&.replaces_device, written: edits.written)
+                  limited: !by_cookie&.replaces_device, written: edits.written, data: data)
       end
 
       # The owner comes from a remember cookie, or is another scope's user who stays after the owner's logout.
-      def automatic_login(owner)
+      def automatic_login(owner, data, began = nil)
         by_cookie = automatic_login_of(owner)
         proof = by_cookie ? :cookie : :session
-        Login.new(user: owner, proof: proof, began: credentials.began(owner, by_cookie&.issued),
-                  limited: !by_cookie&.replaces_device, written: edits.written)
+        Login.new(user: owner, proof: proof, began: credentials.began(owner, began || by_cookie&.issued),
+                  limited: !by_cookie&.replaces_device, written: edits.written, data: data)
       end
 
       def automatic_login_of(user) = @automatic_logins&.find { |login| login.user == user }

@@ -13,10 +13,14 @@ module Cloakroom
 
         request.env[KEY] ||= {}
         cache_key = [config.object_id, Digest::SHA256.hexdigest(id.to_s)]
-        request.env[KEY][cache_key] ||= new(config, id)
+        request.env[KEY][cache_key] ||= new(config, id, request)
       end
 
-      def initialize(config, id)
+      # The request that accesses the session, which a Label needs when the session migrates.
+      attr_reader :request
+
+      def initialize(config, id, request = nil)
+        @request = request || Rack::Request.new({})
         @config = config
         @users = config.users
         @id = id.to_s

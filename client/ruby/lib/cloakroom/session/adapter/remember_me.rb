@@ -3,12 +3,14 @@
 require_relative "devise/cookie_links"
 require_relative "devise/cookie_logins"
 require_relative "devise/hooks"
+require_relative "devise/issued_cookies"
 require_relative "devise/link_ids"
 require_relative "devise/link_writer"
 require_relative "devise/remember_cookie"
 require_relative "devise/remembered_devices"
 require_relative "devise/shared_cookies"
 require_relative "devise/tab_session"
+require_relative "devise/timeouts"
 
 module Cloakroom
   module Session
@@ -54,6 +56,18 @@ module Cloakroom
 
       # Whether a login can be stored. If not, a cookie authenticates its user for this request only.
       def can_store_login? = @state.cookie_possible? && !@state.browser.socket?
+
+      # Whether Devise may look at the scope's cookie. After a logout, its deletion may still be deferred.
+      def may_use_cookie?(scope) = !@state.browser.passive? && !@forgotten_scopes&.include?(scope)
+
+      # Handles the forgetting of +resource+ that Devise's logout causes. It waits like the logout, so that a switch
+      # loses no cookie. Yields whether +resource+ is a customer, who must stay remembered on her own devices.
+      def forget_at_logout(mapping, resource)
+        user = DeviseHooks.user_name(@state.users, mapping, resource)
+        is_customer = !user.nil? && user == core.acting_as
+        @forgotten_scopes = [*@forgotten_scopes, mapping.name]
+        @state.logins.logouts.run_or_defer(user) { yield is_customer }
+      end
 
       # The user and handle of the device whose cookie has authenticated this request, or nil.
       def device

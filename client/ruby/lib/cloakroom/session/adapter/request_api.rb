@@ -21,15 +21,11 @@ module Cloakroom
 
       def client = @state.client
 
-      # The logged-in user as recorded on the server, or nil.
-      def user
-        if core.was_reset?
-          # The server still has the user, but the session continues only if the request has put a user back.
-          owner = @state.logins.schedule
-          return unless owner
-        end
-        core.user
-      end
+      # The logged-in user as recorded on the server, or nil. During an impersonation, that is the customer.
+      def user = customer || owner
+
+      # The employee who impersonates #user, or nil.
+      def impersonator = (roles.employee if customer)
 
       def devices
         as_user(otherwise: []) do
@@ -40,18 +36,20 @@ module Cloakroom
         end
       end
 
-      def end_device(handle) = as_user(otherwise: false) { client.end_device(user, handle) }
+      def end_device(handle, reason: nil)
+        as_user(otherwise: false) { client.end_device(user, handle, reason: reason) }
+      end
 
-      def end_other_devices
+      def end_other_devices(reason: nil)
         as_user(otherwise: 0) do
           record = core.record
           raise Gone, "the session has ended, or has another id" unless can_be_kept?(record)
 
-          client.end_all_devices(user, except: record.token)
+          client.end_all_devices(user, except: record.token, reason: reason)
         end
       end
 
-      def end_all_devices = as_user(otherwise: 0) { client.end_all_devices(user) }
+      def end_all_devices(reason: nil) = as_user(otherwise: 0) { client.end_all_devices(user, reason: reason) }
 
       def update_all_devices(set: {}, remove: [])
         as_user(otherwise: 0) { client.update_all_devices(user, set: set, remove: remove) }
@@ -94,6 +92,17 @@ module Cloakroom
         nil
       end
 
+      # Makes this request no activity: it extends neither the session nor its cookie, unless it changes the session.
+      def passive!
+        @state.browser.mark_passive
+        nil
+      end
+
+      def passive? = @state.browser.passive?
+
+      # The seconds until the session ends, or nil without a session. This does not extend it.
+      def ends_in = @state.synchronize { @state.activity.ends_in }
+
       # Saves now instead of after the response is made, so that the application can rescue a refused login.
       def save = @state.save
 
@@ -103,9 +112,25 @@ module Cloakroom
 
       def core = @state.core
 
+      def owner
+        @state.synchronize { @state.logins.settle }
+        # The server still has the user, but the session continues only if the request has put a user back.
+        core.user unless core.was_reset? && !@state.logins.schedule
+      end
+
+      # The session object is loaded first, because that is what shows an impersonation.
+      def roles
+        return unless core.acting_as || @state.logins.impersonation?
+
+        @state.logins.roles(@state.contents.data)
+      end
+
+      def customer = roles&.customer
+
       # Runs the block for the session's user, after saving a pending login. Without a user, returns +otherwise+.
       def as_user(otherwise:, &block)
         @state.synchronize do
+          @state.logins.settle
           @state.logins.schedule
           save if core.new_user?
           core.record.check_grace

@@ -44,6 +44,10 @@ module Cloakroom
       # The settings of a session that this browser begins.
       def default_settings = SessionSettings.new(@config, browser)
 
+      def activity
+        @activity ||= Activity.new(self)
+      end
+
       # Lets #close run the block, whether or not the request has succeeded.
       def on_close(&block)
         @on_close = block
@@ -87,6 +91,7 @@ module Cloakroom
       def load
         synchronize do
           is_refreshed = refresh_before_load == :refreshed
+          logins.prepare_load
           id_and_data = yield
           logins.record_loaded(id_and_data.last) if is_refreshed || !@loaded
           @loaded = true
@@ -159,13 +164,14 @@ module Cloakroom
       # Saves the session before or after the commit. A login that fails is also removed from the session object.
       def save
         synchronize do
+          logins.settle
           data = contents.data
           logins.prepare_save(data, keep_empty: @id_was_seen)
           raise NoCookie if !cookie_possible? && core.needs_cookie?(data)
 
           core.save(data)
         rescue LimitReached, Blocked, Gone, NoCookie => e
-          save_failed(e, data)
+          FailedSave.new(self, e, data).outside_commit
         end
       end
 
@@ -173,6 +179,7 @@ module Cloakroom
       def commit(rack_response, &block)
         synchronize do
           stage_before = @stage
+          logins.settle
           @stage = :committing
           @sets_cookie = nil
           @written = nil
@@ -197,17 +204,16 @@ module Cloakroom
 
         write_with_cookie(data)
       rescue Gone => e
-        write_failed(e, data)
+        FailedSave.new(self, e, data).in_commit
       end
 
       # Ends the request. Unless the commit has succeeded, this undoes a login whose cookie will never be sent.
       def close
         synchronize do
-          unless @stage == :sent
-            @stage = :failed
-            @core&.close
-          end
+          abandon unless @stage == :sent
           @on_close&.call
+        ensure
+          @activity&.finish
         end
       end
 
@@ -216,9 +222,27 @@ module Cloakroom
       # Another thread may have read the session while this one was waiting for the lock.
       def open_core
         synchronize do
-          @core = Core.open(@config, browser.id, browser) unless opened?
+          next @core if opened?
+
+          @core = Core.open(@config, browser.id, browser, extension)
+          activity.extend_in_time(@core.record) if @core.record.ttl_at_read
           @core
         end
+      end
+
+      # When the first read extends the session. After the commit, nothing follows that could do it later.
+      def extension
+        return :never if browser.passive?
+
+        @stage == :open || committing? ? :later : :now
+      end
+
+      # A request has failed. Its logouts hold, but nothing else is stored.
+      def abandon
+        @stage = :failed
+        logins.settle
+      ensure
+        @core&.close
       end
 
       def core_with_socket_access
@@ -238,6 +262,7 @@ module Cloakroom
       end
 
       def switch_to(found)
+        logins.settle
         @core&.close
         @core = found
         @loaded = false
@@ -272,43 +297,6 @@ module Cloakroom
         logins.record_stored(@written || contents.data) if @loaded
         contents.cancel_renewal
         @stage = :sent
-      end
-
-      def write_failed(error, data)
-        if logins.login_made?
-          log_revocation(error)
-          raise error
-        end
-        log_dropped_changes(error, data)
-        false
-      end
-
-      # Drops a write to an ended session, as #write does. Raises for any other error, for a login, and for data that
-      # are written after the response, by the rule "a call succeeds or raises".
-      def save_failed(error, data)
-        if error.is_a?(Gone)
-          must_raise = logins.login_made? || (sent? && data.any?)
-          return log_dropped_changes(error, data) unless must_raise
-
-          log_revocation(error)
-        end
-        logins.withdraw
-        raise error
-      end
-
-      # A revoked login is logged even if the application rescues the error.
-      def log_revocation(error)
-        browser.warn("a login was refused: #{error.message}") if error.revoked?
-      end
-
-      # +data+ is nil if loading the session has raised the error.
-      def log_dropped_changes(error, data)
-        if error.revoked?
-          log_revocation(error)
-        elsif data && core.changed?(data)
-          browser.warn("the changes of a request were dropped: #{error.message}")
-        end
-        nil
       end
     end
   end

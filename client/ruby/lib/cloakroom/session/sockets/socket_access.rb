@@ -48,7 +48,7 @@ module Cloakroom
         record
       end
 
-      def read(address = nil)
+      def read(address = nil, _extension = nil)
         options = ["NOTOUCH", snapshot_id ? "NOREUSE" : "FOLLOW"]
         options += ["FROM", address] if address
         @client.reader.read(token, options)

@@ -18,7 +18,7 @@ module Cloakroom
         @request = state.browser.request
         @own_link_ids = []     # The link ids of the devices that this request has resumed or logged in to.
         @automatic_logins = {} # The cookies that have logged in without resuming a device, each with its user.
-        @issued = {}           # The expiry of each cookie that Devise has written in this request, by scope.
+        @issued = IssuedCookies.new(state, shared_cookies, self)
       end
 
       # The cookies with which the request arrived.
@@ -46,18 +46,17 @@ module Cloakroom
 
       # Records that Devise has written the scope's cookie.
       def record_issued(scope, expires)
-        @issued[scope] = expires
+        @issued.record(scope, expires)
+        @state.activity.record_change
       end
 
       # Puts +cookie+ back, if Devise has extended it for a login that was then refused.
-      def cancel_issued(cookie)
-        cookie.write(cookie.link) if @issued.key?(cookie.scope)
-        @issued.delete(cookie.scope)
-      end
+      def cancel_issued(cookie) = @issued.cancel(cookie)
 
       # Records that the scope's cookie was deleted. If it was linked, its copies must end too.
       def record_deleted(scope)
         @linked_cookie_deleted = true if sent_cookie(scope)&.link
+        @state.activity.record_change
       end
 
       # Records that a remembered browser has logged out, or that its login was refused.
@@ -80,14 +79,13 @@ module Cloakroom
       # If the block raises, no cookie needs discarding. The error also passes through ActionDispatch::Cookies, which
       # then adds none of the request's cookies to the error page.
       def commit(&block)
-        owner = logins.schedule
-        @cause = classify_commit if owner
+        owner = prepare_commit
         is_saved = save(owner, &block) if may_save?
         if is_saved && id_is_current?
-          delete_cookies_of_withdrawn_logins if logins.withdrawn?
+          @issued.delete_those_of_withdrawn_logins if logins.withdrawn?
           update_links if core.user
         else
-          discard_new_cookies
+          @issued.discard_unlinked
           replace_secret_without_session if @token_without_room && revocation?
         end
       end
@@ -105,6 +103,20 @@ module Cloakroom
       def link_ids = LinkIds.new(@state)
 
       def writer = LinkWriter.new(@state, @devices, @shared_cookies, self)
+
+      def current_cookies = @issued.current_cookies
+
+      # Returns the session's next owner, or nil.
+      def prepare_commit
+        owner = logins.schedule
+        @roles = logins.roles
+        if @roles
+          @issued.revert
+        elsif owner
+          @cause = classify_commit
+        end
+        owner
+      end
 
       # Returns why the copies of the browser's earlier cookies must end, or nil:
       #   :credential_login  a user has logged in with a credential, such as a password
@@ -139,19 +151,6 @@ module Cloakroom
         write_cookies(cookies, link) if link
       end
 
-      # The cookies that the browser will have after this response.
-      def current_cookies
-        cookies = RememberCookie.all(@request.cookie_jar)
-        cookies.each { |cookie| cookie.expires = @issued[cookie.scope] if @issued.key?(cookie.scope) }
-      end
-
-      # The cookies that Devise has written in this request, and that have no link yet.
-      def new_cookies
-        return [] if @issued.empty?
-
-        current_cookies.select { |cookie| @issued.key?(cookie.scope) && !cookie.link }
-      end
-
       # Another request logs the browser in, or ends its other devices, and so gives it a new remember cookie. This
       # request still has the old one. If its response deleted that, the browser would lose the new one.
       def may_have_newer_cookie?(cookie)
@@ -176,33 +175,13 @@ module Cloakroom
         @devices.find(cookie.link, user).nil?
       end
 
-      # The server has refused a login, and the application has rescued that. The login's cookie must not be sent.
-      def delete_cookies_of_withdrawn_logins
-        new_cookies.reject { |cookie| cookie.logged_in?(session) }.each(&:delete)
-      end
-
-      # Without a stored session, a new cookie cannot be linked, and no device would ever end it. So it keeps the link
-      # with which its scope's cookie arrived, or else is deleted. A shared cookie needs no link.
-      def discard_new_cookies
-        new_cookies.each do |cookie|
-          next if @shared_cookies.shared?(cookie) && cookie.logged_in?(session)
-
-          link = sent_cookie(cookie.scope)&.link
-          if link && cookie.logged_in?(session)
-            cookie.write(link)
-          else
-            cookie.delete
-          end
-        end
-      end
-
       # Errors are only logged, because the session's new cookie must still be sent. A later request links the cookies.
       def update_links
         record_own_link(core.link_id)
         cookies = keep_usable_cookies
         relink(cookies) if needs_relinking?(cookies)
       rescue Gone
-        discard_new_cookies
+        @issued.discard_unlinked
       rescue Redis::BaseError => e
         @state.browser.warn("a remember cookie is not tied to its device yet: #{e.message}")
       end
@@ -223,11 +202,16 @@ module Cloakroom
       # Returns :usable, :ended, :shared, or :unrelated for a cookie that has nothing to do with this session.
       def classify_cookie(cookie)
         return :shared if @shared_cookies.shared?(cookie)
-        return :unrelated unless cookie.logged_in?(session) || linked_to_this_browser?(cookie)
+        return :unrelated unless logged_in?(cookie) || linked_to_this_browser?(cookie)
         return :ended if device_ended?(cookie)
         return :ended if @cause && !survives_login?(cookie)
 
         :usable
+      end
+
+      # Whether the cookie's user is logged in here. A customer is not.
+      def logged_in?(cookie)
+        cookie.logged_in?(session) && !(@roles && @state.users.names(cookie.as_session) == [@roles.customer])
       end
 
       # A shared cookie must outlive the request's own revocation, and the end of its link to the request's own device.

@@ -113,7 +113,7 @@ module Cloakroom
 
       # Makes +record+ the request's session, with the request's anonymous data.
       def continue_in(record)
-        core.resume_device(record)
+        core.resume_device(record, contents.data)
         contents.restore(@state.users.strip(core.data).merge(contents.data))
       end
 

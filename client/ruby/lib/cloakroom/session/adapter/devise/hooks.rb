@@ -13,14 +13,22 @@ module Cloakroom
         users.names("warden.user.#{mapping.name}.key" => mapping.to.serialize_into_session(record)).first
       end
 
+      # The names of +record+ in all scopes.
+      def self.user_names(users, record)
+        mappings = ::Devise.mappings.values.select { |mapping| record.is_a?(mapping.to) }
+        mappings.filter_map { |mapping| user_name(users, mapping, record) }
+      end
+
       # Tells the current request that +record+ has a correct password. Credentials#record_password describes +began+.
       def self.record_password(record, began = nil)
         listener = Client.listener
-        return unless listener
+        listener&.credentials&.record_password(user_names(listener.users, record), began)
+      end
 
-        mappings = ::Devise.mappings.values.select { |mapping| record.is_a?(mapping.to) }
-        users = mappings.filter_map { |mapping| user_name(listener.users, mapping, record) }
-        listener.credentials.record_password(users, began)
+      # Tells the current request that it has changed or reset the password of +record+.
+      def self.record_new_password(record)
+        listener = Client.listener
+        listener&.credentials&.record_new_password(user_names(listener.users, record))
       end
 
       def self.without_query_cache(model, &block)
@@ -41,6 +49,11 @@ module Cloakroom
 
       # Devise's "remember me" strategy.
       module RememberStrategy
+        def valid?
+          remember_me = env[RememberMe::KEY]
+          (remember_me.nil? || remember_me.may_use_cookie?(scope)) && super
+        end
+
         # Where no cookie can be set, as on a WebSocket, the user is authenticated for this request only.
         def store?
           remember_me = env[RememberMe::KEY]
@@ -88,6 +101,31 @@ module Cloakroom
         end
       end
 
+      # The object through which Devise's logout forgets a user.
+      module LogoutCookies
+        def forget_me(resource)
+          remember_me = request.env[RememberMe::KEY]
+          return super unless remember_me
+
+          scope = ::Devise::Mapping.find_scope!(resource)
+          remember_me.forget_at_logout(::Devise.mappings[scope], resource) do |is_customer|
+            next super(resource) unless is_customer
+
+            cookies.delete(remember_key(resource, scope), forget_cookie_values(resource))
+          end
+        end
+      end
+
+      # devise_masquerade's helpers. Its filter +masquerade!+ switches the user without writing a marker.
+      module Masquerades
+        private
+
+        def masquerade_sign_in(*)
+          request.env[RequestState::KEY]&.logins&.impersonation&.announce
+          super
+        end
+      end
+
       # Devise's helpers for all controllers.
       module Helpers
         def handle_unverified_request
@@ -121,7 +159,7 @@ module Cloakroom
         def update_with_password(params, *)
           sets_password = params[:password].present?
           is_saved = super
-          DeviseHooks.record_password(self, AuthAge.now) if is_saved && sets_password
+          DeviseHooks.record_new_password(self) if is_saved && sets_password
           is_saved
         end
       end
@@ -130,7 +168,7 @@ module Cloakroom
       module Resets
         def reset_password_by_token(*)
           record = super
-          DeviseHooks.record_password(record, AuthAge.now) if record.persisted? && record.errors.empty?
+          DeviseHooks.record_new_password(record) if record.persisted? && record.errors.empty?
           record
         end
       end
@@ -141,9 +179,11 @@ module Cloakroom
       ::Devise::Strategies::Rememberable.prepend(RememberStrategy)
       ::Devise::Strategies::DatabaseAuthenticatable.prepend(PasswordStrategy)
       ::Devise::Controllers::Rememberable.prepend(Cookies)
+      ::Devise::Hooks::Proxy.prepend(LogoutCookies)
       ::Devise::Controllers::Helpers.prepend(Helpers)
       ::Devise::Models::DatabaseAuthenticatable.prepend(Passwords)
       ::Devise::Models::Recoverable::ClassMethods.prepend(Resets)
+      ::DeviseMasquerade::Controllers::Helpers.prepend(Masquerades) if defined?(::DeviseMasquerade::Controllers)
 
       Warden::Manager.prepend_after_set_user(except: :fetch) do |_, warden, options|
         remember_me = warden.env[RememberMe::KEY]
@@ -154,6 +194,11 @@ module Cloakroom
         else
           remember_me.user_stored(options[:scope])
         end
+      end
+
+      Warden::Manager.after_failed_fetch do |_, warden, options|
+        logins = warden.env[RequestState::KEY]&.logins
+        logins.logouts.user_not_found("warden.user.#{options[:scope]}.key") if logins&.owner_logged_out?
       end
 
       Warden::Manager.before_logout { |_, warden, options| warden.env[RememberMe::KEY]&.log_out_scope(options[:scope]) }

@@ -117,6 +117,12 @@ module Cloakroom
         @jar.signed[RememberCookie.name_for(mapping)] = options.merge(value: value_with(link), expires: expires)
       end
 
+      # Sets +cookie+, with which the request has arrived, in the place of this one.
+      def revert_to(cookie)
+        @jar.signed[RememberCookie.name_for(mapping)] =
+          options.merge(value: cookie.value_with(cookie.link), expires: cookie.expires)
+      end
+
       # Sets the cookie unlinked, and as if it were issued after the revocations so far. Its expiry stays the same.
       def reissue
         after_revocations = Time.now.to_f + 0.001

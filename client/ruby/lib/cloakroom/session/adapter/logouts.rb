@@ -1,0 +1,84 @@
+# frozen_string_literal: true
+
+module Cloakroom
+  module Session
+    # Logs a user out when the application deletes her key.
+    #
+    # That happens at once, unless the logout may be half of a switch: devise_masquerade signs the employee out before
+    # it signs the customer in, and so may the code of a site with the option +impersonator+. The effects of the logout
+    # then wait for #complete, which runs before the session is saved, and even if the request fails.
+    class Logouts
+      # The first user whose key the request has deleted.
+      attr_reader :first_user
+
+      def initialize(state)
+        @state = state
+        @users = state.users
+        @deferred = []
+      end
+
+      # If the deleted +key+ named a stored user, logs that user out. Warden's data for the scope go too.
+      def key_deleted(key)
+        return unless core.user && core.record.fields.key?(key)
+
+        keys = [key, key.sub(/\.key\z/, ".session")] - data.keys
+        @first_user ||= @users.names(edits.before.slice(key)).first if @users.scopes?
+        @owner_key = owner_gone? ? key : nil
+        @owner_key ? remove_owner(keys) : core.remove_scope(keys)
+      end
+
+      def owner_logged_out? = !@owner_key.nil?
+
+      # Warden has found no user under +key+. If a password change has cost her that key, the history says so.
+      def user_not_found(key)
+        return if key != @owner_key || @explained
+
+        @explained = true
+        return unless WardenUser.new(key, edits.before[key]).password_changed?
+
+        token = core.record.token
+        run_or_defer(core.user) { @state.client.explain(token, Client::PASSWORD_CHANGED) }
+      end
+
+      # Runs the block, which is an effect of the logout of +user+, now or in #complete.
+      def run_or_defer(user, &block)
+        may_be_switch = @users.impersonation_keys.option || @state.logins.impersonation?
+        return yield if !may_be_switch || @state.sent? || @state.committing?
+
+        @deferred << [user, block]
+      end
+
+      # Runs the deferred effects, but drops those of the users in +except+.
+      def complete(except: [])
+        until @deferred.empty?
+          user, block = @deferred.shift
+          block.call unless except.include?(user)
+        end
+      end
+
+      private
+
+      def core = @state.core
+
+      def data = @state.contents.data
+
+      def edits = @state.logins.edits
+
+      # While the owner impersonates, the data may name only his customer.
+      def owner_gone?
+        names = @users.names(data)
+        return false if names.include?(core.user)
+
+        edits.users_before.include?(core.user) || names.none?(core.acting_as)
+      end
+
+      def remove_owner(keys)
+        owned = core
+        keys += owned.record.fields.keys.select { |key| @users.impersonation_keys.key?(key) }
+        run_or_defer(owned.user) { owned.remove_user(keys) if owned.user }
+        # After the response, the other Warden scopes are logged out too, because keeping them would need a new cookie.
+        @state.contents.restore(@users.strip(data).except(*keys)) if @state.sent?
+      end
+    end
+  end
+end
