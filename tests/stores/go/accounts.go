@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/gob"
 	"net/http"
 	"os"
 	"slices"
@@ -23,8 +24,9 @@ func falseNow() time.Time {
 
 // usualAccounts gives scs a lifetime that counts from the last use, and differs between sessions.
 func usualAccounts() http.Handler {
-	manager, middleware, _ := newSCS()
-	return middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	gob.Register(map[string]any{})
+	manager := newSCSManager()
+	return manager.LoadAndSave(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s := scsSession{SessionManager: manager, ctx: r.Context()}
 		accountPage(w, r, s, nil, func() {
 			if r.URL.Path == "/login" {

@@ -43,7 +43,6 @@ type session interface {
 	logout() error
 	leave() error
 	save() error
-	endsIn() (time.Duration, error)
 }
 
 // opener loads a request's session. Some libraries change the request's context for that.
@@ -69,28 +68,6 @@ func takeOver() *cloakroom.TakeOver {
 		Since:  time.UnixMilli(int64(number(os.Getenv("SWITCHED_AT")))),
 		Keep:   mode == "keep",
 		Decode: cloakroom.FromSCS("user"),
-	}
-}
-
-func isPassive(r *http.Request) bool {
-	return r.URL.Path == "/ends" || r.URL.Query().Has("passive")
-}
-
-func labelOf(user string) string {
-	if !hasLabels {
-		return ""
-	}
-	return user + "@Example.org"
-}
-
-func dropInOptions() cloakroom.DropInOptions {
-	return cloakroom.DropInOptions{
-		Namespace:       namespace,
-		UserKey:         "user",
-		ImpersonatorKey: "impersonator",
-		LabelKey:        "email",
-		Passive:         isPassive,
-		TakeOver:        takeOver(),
 	}
 }
 
@@ -136,24 +113,27 @@ func nullable(text string) any {
 	return text
 }
 
-func main() {
-	switch name := os.Args[1]; name {
-	case "bench":
-		bench()
-	case "versions":
-		versions()
-	case "service":
-		service()
-	default:
-		log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), sites[name]()))
+func labelOf(user string) string {
+	if !hasLabels {
+		return ""
 	}
+	return user + "@Example.org"
 }
 
-var sites = map[string]func() http.Handler{
-	"go":       managedSite,
-	"accounts": accountsSite,
-	"scs":      scsSite,
-	"gorilla":  gorillaSite,
-	"gin":      ginSite,
-	"echo":     echoSite,
+// setLogin gives a library's session the values of a login.
+func setLogin(s session, user string) error {
+	s.unset("impersonator")
+	if hasLabels {
+		s.set("email", labelOf(user))
+	}
+	return s.set("user", user)
 }
+
+// programs are what the argument can name. sites.go adds the others.
+var programs = map[string]func(){"accounts": serving(accountsSite)}
+
+func serving(site func() http.Handler) func() {
+	return func() { log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), site())) }
+}
+
+func main() { programs[os.Args[1]]() }

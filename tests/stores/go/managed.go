@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"net/http"
-	"os"
 	"time"
 
 	cloakroom "cloakroom.example/cloakroom.git/client/go"
@@ -27,8 +26,6 @@ func (s managed) logout() error                   { return s.Logout(s.ctx) }
 func (s managed) leave() error                    { return s.RemoveUser(s.ctx) }
 func (s managed) save() error                     { return nil }
 
-func (s managed) endsIn() (time.Duration, error) { return s.EndsIn(s.ctx) }
-
 func (s managed) get(key string) any {
 	value, _ := cloakroom.Get[any](s.Session, key)
 	return value
@@ -39,25 +36,4 @@ func (s managed) login(user string, remember time.Duration) error {
 		return s.LoginFor(s.ctx, user, remember)
 	}
 	return s.Login(s.ctx, user)
-}
-
-func managedSite() http.Handler {
-	if !isOurs {
-		return scsSite()
-	}
-	sessions := cloakroom.New(connect(), cloakroom.Options{
-		Namespace: namespace,
-		Lifetime:  lifetime,
-		Secret:    secret,
-		Bearer:    os.Getenv("STORE_BEARER") == "1",
-		TakeOver:  takeOver(),
-		ErrorFunc: fail,
-		Passive:   isPassive,
-		Label:     func(_ context.Context, user string) (string, error) { return labelOf(user), nil },
-	})
-	return sessions.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		serve(w, r, sessions.Store, func() (session, context.Context, error) {
-			return managedOf(r), r.Context(), nil
-		})
-	}))
 }

@@ -81,15 +81,6 @@ func logIn(ctx context.Context, r *http.Request, s session, devices *cloakroom.S
 	return s.login(r.FormValue("user"), remember)
 }
 
-// setLogin gives a library's session the values of a login.
-func setLogin(s session, user string) error {
-	s.unset("impersonator")
-	if hasLabels {
-		s.set("email", labelOf(user))
-	}
-	return s.set("user", user)
-}
-
 func impersonate(s session, user string) error {
 	if m, isManaged := s.(managed); isManaged {
 		return m.Impersonate(m.ctx, user)
@@ -209,7 +200,7 @@ func showWhyEnded(ctx context.Context, devices *cloakroom.Store) (any, error) {
 }
 
 func showEnd(s session) (any, error) {
-	left, err := s.endsIn()
+	left, err := s.(interface{ endsIn() (time.Duration, error) }).endsIn()
 	if left == 0 {
 		return map[string]any{"seconds": nil}, err
 	}

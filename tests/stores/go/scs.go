@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"net/http"
 	"time"
 
-	cloakroom "cloakroom.example/cloakroom.git/client/go"
 	"cloakroom.example/cloakroom.git/client/go/scsstore"
 	"github.com/alexedwards/scs/goredisstore"
 	"github.com/alexedwards/scs/v2"
@@ -50,8 +48,6 @@ func (s scsSession) login(user string, remember time.Duration) error {
 	return setLogin(s, user)
 }
 
-func (s scsSession) endsIn() (time.Duration, error) { return s.store.EndsIn(s.ctx) }
-
 func (s scsSession) call(name, key string, value any) (any, error) {
 	switch name {
 	case "all":
@@ -80,31 +76,13 @@ func (s scsSession) call(name, key string, value any) (any, error) {
 	return nil, nil
 }
 
-// newSCS returns a manager with its middleware, and with its store unless that is the usual one.
-func newSCS() (*scs.SessionManager, func(http.Handler) http.Handler, *scsstore.Store) {
+// newSCSManager returns a manager with the usual store, unless the site is to set ours.
+func newSCSManager() *scs.SessionManager {
 	manager := scs.New()
 	manager.Lifetime = lifetime
 	manager.ErrorFunc = fail
-	if isRolling {
-		manager.IdleTimeout = lifetime
-	}
 	if !isOurs {
 		manager.Store = goredisstore.New(connect())
-		return manager, manager.LoadAndSave, nil
 	}
-	store := scsstore.New(manager, connect(), dropInOptions())
-	return manager, store.LoadAndSave, store
-}
-
-func scsSite() http.Handler {
-	manager, middleware, store := newSCS()
-	var devices *cloakroom.Store
-	if isOurs {
-		devices = store.Store
-	}
-	return middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		serve(w, r, devices, func() (session, context.Context, error) {
-			return scsSession{SessionManager: manager, ctx: r.Context(), store: store}, r.Context(), nil
-		})
-	}))
+	return manager
 }
