@@ -59,6 +59,8 @@ DIFFERENCES = {
         "TestMistakesAreErrors": "scsstore loads without Begin, as scs's Redis store does",
     },
     "java": {
+        "repository_test.Repository.test_idle_timeout_is_extended_by_a_request_but_not_by_a_lookup":
+            "an extension that is due takes a command of its own",
         "remember_test.Signed.test_cookie_ends_with_its_device": IGNORED,
         "remember_test.Persistent.test_cookie_ends_with_its_device": IGNORED,
         "remember_test.Signed.test_error_of_the_store_is_no_dead_cookie": FULL,
