@@ -30,7 +30,7 @@ class Repository(ShopCase):
             action()
             return self.stored(browser)["deadline"] > before["deadline"]
 
-        self.assertTrue(extends(lambda: self.assertEqual(len(self.sent_by(browser, "/me")), 1)))
+        self.assertTrue(extends(lambda: self.assertEqual(len(self.sent_by(browser, "/me")), 2)))
         self.assertFalse(extends(lambda: calls(Browser(self.app), ["Find", id_of(browser)])))
         self.assertTrue(extends(lambda: calls(Browser(self.app), ["Touch", id_of(browser)])))
 

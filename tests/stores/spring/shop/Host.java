@@ -12,6 +12,7 @@ import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.boot.json.JsonParserFactory;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.core.NestedExceptionUtils;
+import org.springframework.util.ClassUtils;
 
 /** Starts and stops applications as its input asks. ../../CONTRACT.md describes both. */
 public final class Host {
@@ -27,7 +28,8 @@ public final class Host {
       Map<String, Object> request = JsonParserFactory.getJsonParser().parseMap(line);
       try {
         if (request.get("start") instanceof Map<?, ?> variables) {
-          Class<?> site = variables.containsKey("USERS") ? Accounts.class : Shop.class;
+          Class<?> site = variables.containsKey("USERS")
+              ? Accounts.class : ClassUtils.resolveClassName("shop.Recent", null);
           running.put(variables.get("PORT"), new SpringApplicationBuilder(site)
               .properties(properties(variables)).registerShutdownHook(false).run());
         } else {
@@ -71,6 +73,9 @@ public final class Host {
     if (!mode.equals("plain") && !mode.equals("usual")) {
       all.put("cloakroom.session.namespace", "${STORE_NAMESPACE}");
       all.put("cloakroom.session.take-over", mode.equals("cloakroom") ? "off" : mode);
+    }
+    if (!variables.containsKey("USERS") && !all.containsKey("shop.switching")) {
+      all.put("cloakroom.session.impersonator", Pages.IMPERSONATOR);
     }
     variables.forEach((name, value) -> all.put(name.toString(), value));
     return all;

@@ -3,7 +3,6 @@ package shop;
 import static org.springframework.security.web.context.HttpSessionSecurityContextRepository.SPRING_SECURITY_CONTEXT_KEY;
 
 import cloakroom.spring.CloakroomSessionRepository;
-import cloakroom.spring.Device;
 import cloakroom.spring.EndedDevice;
 import cloakroom.spring.LoginRefusedException;
 import jakarta.servlet.http.HttpServletRequest;
@@ -27,9 +26,11 @@ import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.ModelAttribute;
 import org.springframework.web.bind.annotation.RestController;
 
-/** The paths of ../../CONTRACT.md. */
+/** The paths of ../../CONTRACT.md, but for those in Recent.java. */
 @RestController
 class Pages {
+  static final String IMPERSONATOR = "impersonator";
+
   private final ObjectProvider<CloakroomSessionRepository> sessions;
 
   Pages(ObjectProvider<CloakroomSessionRepository> sessions) {
@@ -90,7 +91,12 @@ class Pages {
     return me;
   }
 
-  @GetMapping({"/set", "/unset"})
+  @GetMapping("/unset")
+  Object unset(HttpServletRequest request, String key) {
+    return set(request, key, null);
+  }
+
+  @GetMapping("/set")
   Object set(HttpServletRequest request, String key, String value) {
     request.getSession().setAttribute(key, value);
     return Map.of();
@@ -143,34 +149,25 @@ class Pages {
     return set(request, "flash", "bye");
   }
 
-  @GetMapping("/devices")
-  List<Device> devices(Principal user) {
-    return sessions.getObject().devices(user.getName());
+  @GetMapping("/impersonate")
+  Object impersonate(HttpServletRequest request, Principal employee, String user) {
+    request.getSession().setAttribute(IMPERSONATOR, employee.getName());
+    logIn(request, user);
+    return Map.of();
   }
 
-  @GetMapping("/end")
-  Object end(Principal user, String handle) {
-    return Map.of("ended", sessions.getObject().endDevice(user.getName(), handle));
-  }
-
-  @GetMapping("/end-others")
-  Object endOthers(Principal user) {
-    return Map.of("ended", sessions.getObject().endOtherDevices(user.getName()));
-  }
-
-  @GetMapping("/end-all")
-  Object endAll(Principal user) {
-    return Map.of("ended", sessions.getObject().endAllDevices(user.getName()));
+  @GetMapping("/unimpersonate")
+  Object unimpersonate(HttpServletRequest request) {
+    HttpSession session = request.getSession(false);
+    if (session != null && session.getAttribute(IMPERSONATOR) instanceof String employee) {
+      session.removeAttribute(IMPERSONATOR);
+      logIn(request, employee);
+    }
+    return Map.of();
   }
 
   @GetMapping("/ended")
   List<EndedDevice> ended(String user) {
     return sessions.getObject().endedDevices(user);
-  }
-
-  @GetMapping("/why")
-  Object why(HttpServletRequest request) {
-    return Collections.singletonMap("reason", sessions.getObject()
-        .whyEnded(request.getRequestedSessionId()).map(EndedDevice::reason).orElse(null));
   }
 }

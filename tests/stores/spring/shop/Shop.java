@@ -5,6 +5,9 @@ import static org.springframework.security.config.http.SessionCreationPolicy.STA
 import cloakroom.spring.CloakroomSessionRepository;
 import io.lettuce.core.ClientOptions;
 import io.lettuce.core.protocol.ProtocolVersion;
+import jakarta.servlet.http.HttpServletRequest;
+import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.util.Base64;
 import java.util.UUID;
@@ -29,7 +32,9 @@ import org.springframework.security.config.annotation.web.builders.HttpSecurity;
 import org.springframework.security.core.userdetails.User;
 import org.springframework.security.core.userdetails.UserDetailsService;
 import org.springframework.security.web.SecurityFilterChain;
+import org.springframework.security.web.access.intercept.AuthorizationFilter;
 import org.springframework.security.web.authentication.RememberMeServices;
+import org.springframework.security.web.authentication.switchuser.SwitchUserFilter;
 import org.springframework.security.web.session.HttpSessionEventPublisher;
 import org.springframework.session.FindByIndexNameSessionRepository;
 import org.springframework.session.SaveMode;
@@ -42,6 +47,8 @@ import org.springframework.session.data.redis.RedisSessionRepository;
 import org.springframework.session.data.redis.config.annotation.web.http.EnableRedisHttpSession;
 import org.springframework.session.security.SpringSessionBackedSessionRegistry;
 import org.springframework.session.web.http.SessionRepositoryFilter;
+import org.springframework.web.context.request.RequestContextHolder;
+import org.springframework.web.context.request.ServletRequestAttributes;
 
 /** The application. Each property {@code shop.*} turns on something that a real one may have. */
 @SpringBootConfiguration(proxyBeanMethods = false)
@@ -87,7 +94,38 @@ class Shop {
       http.sessionManagement(
           sessions -> sessions.maximumSessions(1).maxSessionsPreventsLogin(true));
     }
+    if (settings.containsProperty("shop.switching")) {
+      http.addFilterAfter(switchUserFilter(), AuthorizationFilter.class);
+    }
+    if (settings.containsProperty("shop.private")) {
+      http.authorizeHttpRequests(
+          pages -> pages.requestMatchers("/private").authenticated().anyRequest().permitAll());
+    }
     return http.build();
+  }
+
+  /** Spring's filter at /switch and /switch-back. It waits at the gate before it switches. */
+  private SwitchUserFilter switchUserFilter() {
+    var filter = new SwitchUserFilter();
+    filter.setUserDetailsService(users());
+    filter.setSwitchUserMatcher(request -> request.getRequestURI().equals("/switch"));
+    filter.setExitUserMatcher(request -> request.getRequestURI().equals("/switch-back"));
+    filter.setTargetUrl("/me");
+    filter.setApplicationEventPublisher(event -> {
+      var current = (ServletRequestAttributes) RequestContextHolder.currentRequestAttributes();
+      HttpServletRequest request = current.getRequest();
+      if (request.getParameter("gate") == null || request.getAttribute("waited") != null) {
+        return;
+      }
+      request.setAttribute("waited", true); // A nested switch publishes two events.
+      try {
+        Pages.waitAt(Integer.parseInt(request.getParameter("gate")));
+      } catch (IOException error) {
+        throw new UncheckedIOException(error);
+      }
+    });
+    filter.afterPropertiesSet();
+    return filter;
   }
 
   @Bean

@@ -5,6 +5,7 @@ import static org.springframework.session.FindByIndexNameSessionRepository.PRINC
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
@@ -13,6 +14,11 @@ import org.springframework.data.redis.serializer.SerializationException;
 
 /** A session's deserialized attributes, backed by its stored fields. */
 final class Attributes {
+  // The attributes in which Spring keeps the request that needs a login, and flash messages.
+  private static final String SAVED_REQUEST = "SPRING_SECURITY_SAVED_REQUEST";
+  private static final String FLASH_MAPS =
+      "org.springframework.web.servlet.support.SessionFlashMapManager.FLASH_MAPS";
+
   private final RedisSerializer<Object> serializer;
 
   /** The attributes that were deserialized or set, with null for one that was removed. */
@@ -21,7 +27,10 @@ final class Attributes {
   /** The attributes that were set or removed since Spring last saved the session. */
   private final Set<String> assigned = new HashSet<>();
 
-  /** The principal object of the security context as it was deserialized. */
+  /** The attributes that were set or removed at all, saved or not. */
+  private final Set<String> everAssigned = new HashSet<>();
+
+  /** The owner's principal object in the security context as it was deserialized. */
   private Object principal;
 
   Attributes(RedisSerializer<Object> serializer) {
@@ -65,6 +74,10 @@ final class Attributes {
     return assigned;
   }
 
+  Set<String> everAssigned() {
+    return everAssigned;
+  }
+
   Set<String> readOrAssigned() {
     return values.keySet();
   }
@@ -72,6 +85,7 @@ final class Attributes {
   void set(String name, Object value) {
     values.put(Objects.requireNonNull(name, "an attribute needs a name"), value);
     assigned.add(name);
+    everAssigned.add(name);
   }
 
   /** Drops a field's cached attribute, so that the next read deserializes the stored bytes. */
@@ -94,9 +108,28 @@ final class Attributes {
     return values.get(Security.CONTEXT) != null;
   }
 
+  /** Whether the request has read or set a security context that SwitchUserFilter has made. */
+  boolean hasSwitchedContext() {
+    return Backend.HAS_SECURITY && Security.isSwitched(values.get(Security.CONTEXT));
+  }
+
   /** Whether the security context still has the very principal object that was deserialized. */
   boolean hasSamePrincipal() {
     return principal != null && principal == Security.principalOf(values.get(Security.CONTEXT));
+  }
+
+  /** Whether the store or Spring has changed this field by itself. */
+  boolean isBookkeeping(String field, Stored stored) {
+    if (field.equals(FLASH_MAPS)) {
+      return sizeOf(values.get(field)) < sizeOf(new Attributes(serializer).get(stored, field));
+    }
+    // A stored session keeps a new CSRF token, because the reply may have handed that out.
+    return Stored.PRIVATE_FIELDS.contains(field) || field.equals(SAVED_REQUEST)
+        || (!stored.isSaved() && (field.endsWith(".CSRF_TOKEN") || field.endsWith(".MUTEX")));
+  }
+
+  private static int sizeOf(Object value) {
+    return value instanceof List<?> list ? list.size() : 0;
   }
 
   /** Returns the fields of those named attributes that have changed. Null deletes a field. */

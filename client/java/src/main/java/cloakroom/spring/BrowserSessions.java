@@ -67,21 +67,26 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
     return open(requestState, stored);
   }
 
-  /** Reads and extends the session of an id. Returns null if there is none. */
+  /** Reads the session of an id. Returns null if there is none. */
   private Stored read(RequestState requestState, String id) {
-    Records.Lookup found = backend.records().lookUpAndExtend(id);
+    Records.Lookup found =
+        requestState.isPassive ? backend.records().lookUp(id) : backend.records().lookUpForUse(id);
     if (found.wasReplaced()) {
       handleReplacedId(requestState, id, found.replacedAgo());
       return null;
     }
     if (found.stored() != null) {
+      if (requestState.ownSession == null) {
+        requestState.extension = found.extension();
+      }
       return found.stored();
     }
-    Stored migrated = backend.oldKeys().migrate(backend.records(), id, requestState.metaOption());
+    Stored migrated = backend.oldKeys().migrate(backend.records(), id, requestState);
     if (migrated != null) {
       return migrated;
     }
-    return backend.expired().takeNotice(id);
+    // The notice is for a page. Spring would also delete the remember cookie when it sees it.
+    return requestState.isPassive ? null : backend.expired().takeNotice(id);
   }
 
   /**
@@ -106,8 +111,10 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
   }
 
   private Session open(RequestState requestState, Stored stored) {
-    backend.expired().addMissingDigest(stored);
-    backend.events().known().track(stored);
+    if (!requestState.isPassive) {
+      backend.expired().addMissingDigest(stored);
+    }
+    backend.events().track(stored);
     var session = new CloakroomSession(backend, requestState, stored);
     if (requestState.ownSession == null) {
       requestState.ownSession = session;
@@ -117,6 +124,7 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
         requestState.anonymousCookieId = stored.id();
       }
     }
+    session.ownership().settleImpersonator();
     if (stored.hasPendingChange()) {
       // A logout or timeout change was saved through a session listing. Apply it now, before its
       // deadline can pass.
@@ -139,8 +147,9 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
 
     @Override
     public void setSessionId(HttpServletRequest request, HttpServletResponse response, String id) {
-      CloakroomSession own = RequestState.current().ownSession;
-      if (own == null || !own.wasSaveDropped()) {
+      RequestState requestState = RequestState.current();
+      CloakroomSession own = requestState.ownSession;
+      if (!requestState.isPassive && (own == null || !own.wasSaveDropped())) {
         resolver.setSessionId(request, response, id);
       }
     }

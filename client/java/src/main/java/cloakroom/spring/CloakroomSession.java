@@ -2,10 +2,12 @@ package cloakroom.spring;
 
 import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
 
+import cloakroom.spring.Users.Owner;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Function;
 import org.springframework.session.FlushMode;
 import org.springframework.session.Session;
 import org.springframework.util.Assert;
@@ -34,6 +36,10 @@ final class CloakroomSession implements Session {
   private final RequestState requestState;
   private final Instant created;
   private Stored stored;
+
+  /** The session before this request saved it. */
+  private Stored firstRead;
+
   private Attributes attributes;
   private State state = State.LIVE;
 
@@ -62,6 +68,7 @@ final class CloakroomSession implements Session {
     this.backend = backend;
     this.requestState = requestState;
     this.stored = stored;
+    firstRead = stored;
     accessed = stored.seen();
     created = Instant.ofEpochMilli(stored.number(Stored.CREATED, accessed.toEpochMilli()));
     hasFreshId = !stored.isSaved();
@@ -141,8 +148,13 @@ final class CloakroomSession implements Session {
   public void setLastAccessedTime(Instant time) {
     accessed = time;
     isBackdated = !interval.isZero() && isExpired();
-    // Reading the request's own session has already extended it.
-    needsExtending = !isOwn();
+    // An application may put the stored time back, so that its request does not count.
+    boolean isUse = !time.equals(firstRead.seen());
+    if (isOwn()) {
+      requestState.noteUse(isUse);
+    } else {
+      needsExtending = isUse && (isListed() || !requestState.isPassive);
+    }
     saveIfImmediate();
   }
 
@@ -179,8 +191,8 @@ final class CloakroomSession implements Session {
     }
   }
 
-  void saveIfUserChanged() {
-    if (changesUser()) {
+  void saveIfOwnerChanged() {
+    if (ownership().changesOwner()) {
       saveEarly();
     }
   }
@@ -196,52 +208,25 @@ final class CloakroomSession implements Session {
 
   // The user.
 
-  /** Whether the session has a user once its changes are saved. */
-  boolean willHaveUser() {
-    return !userAfter(attributes.assigned()).isEmpty();
+  Ownership ownership() {
+    return new Ownership(backend, this);
   }
 
-  /** Whether the unsaved changes give the session another user, or none. */
-  boolean changesUser() {
-    Set<String> assigned = attributes.assigned();
-    return !assigned.isEmpty() && !userAfter(assigned).equals(stored.user());
+  Owner ownerInAttributes() {
+    return withoutShownName(backend.users()::ownerOf);
   }
 
-  /** Returns the session's user once these fields have changed, or an empty string. */
-  String userAfter(Set<String> changed) {
-    boolean mayDiffer = !stored.isSaved() || changed.contains(Stored.PENDING)
-        || Attributes.namesUser(changed) || Attributes.namesUser(attributes.assigned());
-    if (!mayDiffer) {
-      return stored.user();
-    }
-    String user = userInAttributes();
-    return isStoredUserUnderAnotherName(user, changed) ? stored.user() : user;
+  /** Returns the user whom the application sees. In an impersonation, that is the customer. */
+  String userInAttributes() {
+    return withoutShownName(backend.users()::shownUserOf);
   }
 
-  /**
-   * A principal's name may come from {@code Object.toString}, and then differs each time that the
-   * principal is deserialized. Such a new name is no login of another user.
-   */
-  private boolean isStoredUserUnderAnotherName(String user, Set<String> changed) {
-    if (user.isEmpty() || !stored.hasUser() || user.equals(stored.user())) {
-      return false;
-    }
-    boolean hasNewPrincipal = changed.contains(PRINCIPAL_NAME_INDEX_NAME)
-        || (changed.contains(Security.CONTEXT) && !attributes.hasSamePrincipal());
-    if (hasNewPrincipal) {
-      return false;
-    }
-    String firstReading = forInspection(backend, stored).userInAttributes();
-    String secondReading = forInspection(backend, stored).userInAttributes();
-    return !firstReading.equals(secondReading);
-  }
-
-  /** Returns the user that the session's own attributes name, whatever name it shows. */
-  private String userInAttributes() {
+  /** Reads the session's own attributes, whatever name it shows. */
+  private <T> T withoutShownName(Function<Session, T> read) {
     String shown = shownName;
     shownName = null;
     try {
-      return Records.userOf(backend.settings().nameOf(this));
+      return read.apply(this);
     } finally {
       shownName = shown;
     }
@@ -259,6 +244,15 @@ final class CloakroomSession implements Session {
 
   Stored stored() {
     return stored;
+  }
+
+  Stored firstRead() {
+    return firstRead;
+  }
+
+  /** Returns the ended session whose data this one may have copied, or null. */
+  Stored.Reread previousSession() {
+    return isOwn() ? requestState.previousSession : null;
   }
 
   RequestState requestState() {
@@ -363,6 +357,7 @@ final class CloakroomSession implements Session {
   /** Turns this into another session, under that one's id. The unsaved changes stay. */
   void continueAs(Stored other) {
     stored = other;
+    firstRead = other;
     id = other.id();
     hasFreshId = false;
     state = State.LIVE;

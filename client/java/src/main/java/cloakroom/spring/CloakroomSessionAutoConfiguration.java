@@ -1,5 +1,6 @@
 package cloakroom.spring;
 
+import cloakroom.spring.config.SessionLabel;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.Objects;
@@ -131,7 +132,7 @@ public final class CloakroomSessionAutoConfiguration {
   @Bean
   Backend cloakroomSessionBackend(
       SessionWatcher watcher, ObjectProvider<SessionIdGenerator> ids,
-      ObjectProvider<IndexResolver<Session>> indexResolvers,
+      ObjectProvider<IndexResolver<Session>> indexResolvers, ObjectProvider<SessionLabel> labels,
       @Qualifier("springSessionDefaultRedisSerializer")
       ObjectProvider<RedisSerializer<Object>> serializers,
       @Qualifier("oldSessionsConnectionFactory") ObjectProvider<RedisConnectionFactory> old) {
@@ -146,10 +147,12 @@ public final class CloakroomSessionAutoConfiguration {
     Settings settings = new Customizers(context, factory)
         .applyTo(given, redisProperty("repository-type", String.class, ""));
     var oldRedis = templateForBytes(old.getIfAvailable(() -> factory));
-    OldKeys oldKeys = new OldKeys(properties.takeOver(), oldRedis, settings.keyPrefix(), serializer,
-        settings::nameOf);
+    // The label's bean is looked up at a login, because it may depend on the repository.
+    var users = new Users(settings, properties.impersonator(), labels::getIfAvailable);
+    var oldKeys =
+        new OldKeys(properties.takeOver(), oldRedis, settings.keyPrefix(), serializer, users);
     return new Backend(records, oldKeys, watcher, new ExpiredSessions(records, serializer),
-        new RememberedDevices(records), serializer, settings);
+        new RememberedDevices(records), serializer, users);
   }
 
   /** Returns the names of a type's beans, without creating any bean to find out its type. */

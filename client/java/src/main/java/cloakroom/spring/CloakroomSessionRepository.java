@@ -3,12 +3,15 @@ package cloakroom.spring;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
 
+import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
 import org.springframework.session.FindByIndexNameSessionRepository;
@@ -84,9 +87,13 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     }
     Stored stored = records.peek(id);
     if (stored == null) {
-      stored = backend.oldKeys().migrate(records, id, List.of());
+      stored = backend.oldKeys().migrate(records, id, new RequestState());
     }
-    return stored == null ? null : new CloakroomSession(backend, requestState, stored);
+    if (stored == null) {
+      return null;
+    }
+    backend.events().closeSocketsOfEarlierUser(stored);
+    return new CloakroomSession(backend, requestState, stored);
   }
 
   /**
@@ -147,8 +154,27 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     RequestState.current().beginLogin();
   }
 
+  /**
+   * Returns the seconds until a session ends, or nothing if there is none. It extends nothing, but
+   * in an ordinary request it counts the extension that this request brings.
+   *
+   * @param id usually {@code request.getRequestedSessionId()}, which may be null
+   */
+  public OptionalLong endsIn(String id) {
+    if (id == null) {
+      return OptionalLong.empty();
+    }
+    RequestState requestState = RequestState.current();
+    CloakroomSession own = requestState.ownSession;
+    boolean isOwn = own != null && (own.getId().equals(id) || own.firstRead().id().equals(id));
+    requestState.extendIfDue();
+    Duration left = records.timeLeft(isOwn ? own.stored().id() : id);
+    return left == null ? OptionalLong.empty() : OptionalLong.of(left.toSeconds());
+  }
+
   /** Lists the user's sessions, most recently used first. */
   public List<Device> devices(String user) {
+    RequestState.current().extendIfDue();
     String handle = RequestState.current().ownHandleOf(userOf(user));
     migrateSessionsOf(user);
     return records.list(userOf(user), handle);
@@ -156,22 +182,44 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
 
   /**
    * Sets and removes attributes in all of the user's sessions, and returns how many sessions have
-   * the change. A null value removes its attribute. After an error, repeat the call.
+   * the change. A null value removes its attribute. After an error, repeat the call. A session in
+   * which the user acts as somebody else loses the attributes that the others get.
    *
    * @throws IllegalArgumentException for an attribute that names the user or belongs to the store
    */
   public long updateAllDevices(String user, Map<String, ?> set, Collection<String> remove) {
     Assert.isTrue(set != null && remove != null, "The attributes must not be null");
     RequestState requestState = RequestState.current();
-    requestState.saveIfUserChanged(); // The update must reach a login that this request has made.
+    requestState.saveIfOwnerChanged(); // The update must reach a login of this request.
     final boolean includesOwn = requestState.ownHandleOf(userOf(user)) != null;
     Map<String, byte[]> changes = fieldsToUpdate(set, remove);
     migrateSessionsOf(user);
-    long count = records.update(userOf(user), List.of("ALL"), changes);
+    long count = update(userOf(user), changes);
     if (includesOwn) {
-      requestState.applyOwnUpdate(records, changes);
+      boolean isImpersonating = requestState.ownSession.stored().owner().isImpersonating();
+      requestState.applyOwnUpdate(records, isImpersonating ? removalOf(changes) : changes);
     }
     return count;
+  }
+
+  private long update(String user, Map<String, byte[]> changes) {
+    boolean setsNothing = changes.values().stream().allMatch(Objects::isNull);
+    List<Device> devices = setsNothing ? List.of() : records.list(user, null);
+    if (devices.stream().allMatch(device -> device.actingAs() == null)) {
+      return records.update(user, List.of("ALL"), changes);
+    }
+    long count = 0;
+    for (Device device : devices) {
+      count += records.update(user, List.of("HANDLE", device.handle()),
+          device.actingAs() == null ? changes : removalOf(changes));
+    }
+    return count;
+  }
+
+  private static Map<String, byte[]> removalOf(Map<String, byte[]> changes) {
+    Map<String, byte[]> removal = new HashMap<>();
+    changes.keySet().forEach(field -> removal.put(field, null));
+    return removal;
   }
 
   /** Checks and serializes the attributes of an update. A null value deletes its field. */
@@ -183,6 +231,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     }
     Assert.notEmpty(values, "updateAllDevices needs an attribute to set or remove");
     Set<Object> userAttributes = backend.settings().userAttributes();
+    userAttributes.add(backend.users().impersonatorAttribute());
     Map<String, byte[]> changes = new HashMap<>();
     values.forEach((name, value) -> {
       checkUpdatable(name, userAttributes);
@@ -209,8 +258,14 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
 
   /** Logs out one device of the user, and returns whether it was logged in. */
   public boolean endDevice(String user, String handle) {
+    return endDevice(user, handle, null);
+  }
+
+  /** Logs out one device, with a reason for the history. It is cut to 200 bytes, or may be null. */
+  public boolean endDevice(String user, String handle, String reason) {
     Assert.notNull(handle, "The handle must not be null");
-    long count = backend.logouts().revokeDevice(new ListedId(userOf(user), handle));
+    long count = backend.logouts().revokeDevice(
+        new ListedId(userOf(user), handle), orElse(reason, Logouts.DEVICE_LOGGED_OUT));
     return count > 0;
   }
 
@@ -219,15 +274,21 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
    * browser's remember cookie end too, so the response sets a new one.
    */
   public long endOtherDevices(String user) {
+    return endOtherDevices(user, null);
+  }
+
+  /** Logs out the other devices, with a reason for the history, such as "password changed". */
+  public long endOtherDevices(String user, String reason) {
+    String detail = orElse(reason, "other devices logged out");
     RequestState requestState = RequestState.current();
     Assert.state(requestState.ownSession != null,
         "endOtherDevices needs a request that has used its session");
     String ownHandle = requestState.ownHandleOf(userOf(user));
     if (ownHandle == null) {
-      return endAllDevices(user);
+      return endAllDevices(user, detail);
     }
     backend.rememberedDevices().keepCookiesAtRevocation(requestState);
-    long count = records.revoke(userOf(user), "ALL", "EXCEPTHANDLE", ownHandle);
+    long count = records.revokeFor(detail, userOf(user), "ALL", "EXCEPTHANDLE", ownHandle);
     finishRevocation(user);
     backend.rememberedDevices().replaceOwnSecret(requestState);
     return count;
@@ -238,9 +299,18 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
    * browser logged in, call {@code changeSessionId} afterwards.
    */
   public long endAllDevices(String user) {
-    long count = backend.logouts().revokeAll(userOf(user));
+    return endAllDevices(user, null);
+  }
+
+  /** Logs the user out everywhere, with a reason for the history. */
+  public long endAllDevices(String user, String reason) {
+    long count = backend.logouts().revokeAll(userOf(user), orElse(reason, "logged out everywhere"));
     finishRevocation(user);
     return count;
+  }
+
+  private static String orElse(String reason, String usual) {
+    return StringUtils.hasLength(reason) ? reason : usual;
   }
 
   private void finishRevocation(String user) {

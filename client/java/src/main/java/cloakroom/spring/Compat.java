@@ -1,5 +1,6 @@
 package cloakroom.spring;
 
+import cloakroom.spring.Commands.AuthAge;
 import java.time.Duration;
 import java.util.HexFormat;
 import java.util.List;
@@ -153,27 +154,51 @@ final class Compat {
     return keyPrefix + "moved:" + HexFormat.of().formatHex(Records.sha256(id));
   }
 
-  /** Leaves the option SEEN out for servers before 0.6.0, which reject it. */
-  static final class SeenOption {
-    /** For how long a server that has rejected SEEN does not get that option. */
-    private static final Duration PAUSE = Duration.ofSeconds(1);
+  /** Leaves an option out for older servers, which reject it. */
+  static final class Option {
+    /** For how long a server that has rejected the option does not get it. */
+    private final Duration pause;
 
     private volatile long pausedUntilNanos = System.nanoTime();
 
-    /** Runs a command with the option {@code SEEN version}, or else with no option. */
-    <T> T send(long version, Function<List<Object>, T> command) {
+    Option(Duration pause) {
+      this.pause = pause;
+    }
+
+    /** Runs a command with these words, or else with none. */
+    <T> T send(List<Object> words, Function<List<Object>, T> command) {
       boolean isPaused = System.nanoTime() - pausedUntilNanos < 0;
       if (isPaused) {
         return command.apply(List.of());
       }
       try {
-        return command.apply(List.of("SEEN", version));
+        return command.apply(words);
       } catch (DataAccessException error) {
         if (!Commands.messageOf(error).startsWith("ERR unknown option")) {
           throw error;
         }
-        pausedUntilNanos = System.nanoTime() + PAUSE.toNanos();
+        pausedUntilNanos = System.nanoTime() + pause.toNanos();
         return command.apply(List.of());
+      }
+    }
+  }
+
+  /** A command whose errors do not matter. Where it is unavailable, it is rarely tried again. */
+  static final class BestEffort {
+    private static final Duration PAUSE = Duration.ofMinutes(10);
+
+    private volatile long pausedUntilNanos = System.nanoTime();
+
+    void send(Runnable command) {
+      if (System.nanoTime() - pausedUntilNanos < 0) {
+        return;
+      }
+      try {
+        command.run();
+      } catch (DataAccessException error) {
+        if (isUnavailable(error)) {
+          pausedUntilNanos = System.nanoTime() + PAUSE.toNanos();
+        }
       }
     }
   }

@@ -13,14 +13,27 @@ import java.util.Map;
  * @param created when the session was first stored
  * @param seen when the session was last used
  * @param deadline when the session expires if it stays idle
+ * @param actingAs the user whom this session impersonates, or null
  */
 public record Device(
     String handle, boolean current, String agent, String ip, Instant created, Instant seen,
-    Instant deadline) {
+    Instant deadline, String actingAs) {
+  /** Creates a device that impersonates nobody. */
+  public Device(String handle, boolean current, String agent, String ip, Instant created,
+      Instant seen, Instant deadline) {
+    this(handle, current, agent, ip, created, seen, deadline, null);
+  }
+
   static Device of(Map<String, Reply> named, String currentHandle) {
     String handle = named.get("handle").text();
     return new Device(handle, handle.equals(currentHandle), meta(named, "agent"), meta(named, "ip"),
-        named.get("created").time(), named.get("seen").time(), named.get("deadline").time());
+        named.get("created").time(), named.get("seen").time(), named.get("deadline").time(),
+        actingAs(named));
+  }
+
+  static String actingAs(Map<String, Reply> named) {
+    String customer = meta(named, Stored.Login.ACTING_AS);
+    return customer == null || customer.isEmpty() ? null : customer;
   }
 
   static String meta(Map<String, Reply> named, String name) {

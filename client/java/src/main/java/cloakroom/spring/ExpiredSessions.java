@@ -78,6 +78,10 @@ final class ExpiredSessions {
     fields.put(ATTRIBUTE, serializer.serialize(true));
     fields.put(Stored.LOST_USER, session.user().getBytes(UTF_8));
     fields.put(Stored.LOST_CONTEXT, session.fields().get(Security.CONTEXT));
+    if (Backend.HAS_SECURITY && session.owner().isImpersonating()) {
+      Object owners = Security.unauthenticatedContext(session.user());
+      fields.put(Stored.LOST_CONTEXT, serializer.serialize(owners));
+    }
     attempt(() -> records.commands().inNamespace("SAVE", new String(digest, UTF_8),
         "IDLE", Records.secondsOf(life), Records.changing(fields)));
   }

@@ -2,6 +2,7 @@ package cloakroom.spring;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
+import cloakroom.spring.Commands.AuthAge;
 import io.lettuce.core.LettuceFutures;
 import io.lettuce.core.api.async.BaseRedisAsyncCommands;
 import io.lettuce.core.codec.ByteArrayCodec;

@@ -1,5 +1,6 @@
 package cloakroom.spring;
 
+import cloakroom.spring.Stored.Reread;
 import java.util.function.LongSupplier;
 import org.springframework.dao.DataAccessException;
 import org.springframework.session.Session;
@@ -9,6 +10,8 @@ import org.springframework.session.Session;
  * that only removes the user from a session is a save, and so belongs to {@link Write}.
  */
 record Logouts(Backend backend) {
+  static final String DEVICE_LOGGED_OUT = "device logged out";
+
   /** Deletes the session by its stored id, ignoring any new id that has not been saved yet. */
   void delete(CloakroomSession session) {
     Stored stored = session.stored();
@@ -25,7 +28,9 @@ record Logouts(Backend backend) {
   /** Deletes a session from a listing, which may be a stub. */
   void deleteListed(Session session, ListedId listed) {
     assert listed != null : "the session has a listed id";
-    backend.events().deleting(session, listed.handle(), () -> revokeDevice(listed));
+    boolean isExpired = Boolean.TRUE.equals(session.getAttribute(ExpiredSessions.ATTRIBUTE));
+    String reason = isExpired ? "expired by Spring Security" : DEVICE_LOGGED_OUT;
+    backend.events().deleting(session, listed.handle(), () -> revokeDevice(listed, reason));
   }
 
   private void deleteStored(CloakroomSession session) {
@@ -68,9 +73,9 @@ record Logouts(Backend backend) {
   }
 
   /** Ends one device, and returns how many sessions that has ended. */
-  long revokeDevice(ListedId device) {
+  long revokeDevice(ListedId device, String reason) {
     LongSupplier command =
-        () -> backend.records().revoke(device.user(), "HANDLE", 1, device.handle());
+        () -> backend.records().revokeFor(reason, device.user(), "HANDLE", 1, device.handle());
     if (RequestState.current().isOwnDevice(device)) {
       return revokeOwnSession(command);
     }
@@ -78,8 +83,8 @@ record Logouts(Backend backend) {
   }
 
   /** Logs a user out everywhere, and returns how many sessions that has ended. */
-  long revokeAll(String user) {
-    LongSupplier command = () -> backend.records().revoke(user, "ALL");
+  long revokeAll(String user, String reason) {
+    LongSupplier command = () -> backend.records().revokeFor(reason, user, "ALL");
     boolean includesOwn = RequestState.current().ownHandleOf(user) != null;
     if (includesOwn) {
       backend.rememberedDevices().keepCookiesAtRevocation(RequestState.current());

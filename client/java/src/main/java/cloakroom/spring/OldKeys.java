@@ -3,13 +3,14 @@ package cloakroom.spring;
 import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
 
 import cloakroom.spring.CloakroomSessionProperties.TakeOver;
+import cloakroom.spring.Users.Owner;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.function.Function;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.dao.DataAccessException;
@@ -29,7 +30,7 @@ import org.springframework.session.Session;
  */
 record OldKeys(
     TakeOver stage, RedisTemplate<String, byte[]> redis, String prefix,
-    RedisSerializer<Object> serializer, Function<Session, String> nameOf) {
+    RedisSerializer<Object> serializer, Users users) {
   private static final Log LOG = LogFactory.getLog(OldKeys.class);
   private static final String ATTRIBUTE = "sessionAttr:";
 
@@ -54,13 +55,15 @@ record OldKeys(
    * Migrates a session from Spring's Redis store to Cloakroom, unless it was already migrated or
    * its login has ended. Returns the session that Cloakroom now has under this id, if any, which
    * another worker may have migrated.
+   *
+   * @param requestState the request of the session's own browser, or else an empty state
    */
-  Stored migrate(Records records, String id, List<Object> meta) {
+  Stored migrate(Records records, String id, RequestState requestState) {
     if (isOff()) {
       return null;
     }
     try {
-      return migrateKey(records, id, meta);
+      return migrateKey(records, id, requestState);
     } catch (DataAccessException error) {
       throw withoutId(error, id);
     }
@@ -75,10 +78,10 @@ record OldKeys(
     return new InvalidDataAccessApiUsageException(message.replace(id, "(redacted)"));
   }
 
-  private Stored migrateKey(Records records, String id, List<Object> meta) {
+  private Stored migrateKey(Records records, String id, RequestState requestState) {
     Map<String, byte[]> hash = readHash(id);
     Session old = sessionOf(id, hash);
-    Copy copy = copyOnce(records, old, hash, meta);
+    Copy copy = copyOnce(records, old, hash, requestState);
     Stored migrated = records.peek(id);
     boolean keepsOldKey = stage == TakeOver.KEEP && copy != Copy.REFUSED && migrated != null;
     if (!hash.isEmpty() && !keepsOldKey) {
@@ -88,7 +91,8 @@ record OldKeys(
   }
 
   /** Copies an old session to Cloakroom, unless it is null, has expired or was copied before. */
-  private Copy copyOnce(Records records, Session old, Map<String, byte[]> hash, List<Object> meta) {
+  private Copy copyOnce(
+      Records records, Session old, Map<String, byte[]> hash, RequestState requestState) {
     if (old == null || old.isExpired()) {
       return Copy.SKIPPED;
     }
@@ -97,7 +101,7 @@ record OldKeys(
       return Copy.SKIPPED;
     }
     try {
-      copy(records, old, hash, meta);
+      copy(records, old, hash, requestState);
       if (stage == TakeOver.KEEP) {
         markAsMigrated(records, old);
       }
@@ -138,17 +142,34 @@ record OldKeys(
    * Copies a session from Spring's Redis store to Cloakroom. The server rejects it if its user was
    * logged out everywhere after the session was created.
    */
-  private void copy(Records records, Session old, Map<String, byte[]> hash, List<Object> meta) {
+  private void copy(
+      Records records, Session old, Map<String, byte[]> hash, RequestState requestState) {
     long createdMs = old.getCreationTime().toEpochMilli();
     Map<String, byte[]> fields = new HashMap<>(Map.of(Stored.CREATED, Stored.digits(createdMs),
         Stored.INTERVAL, Stored.digits(old.getMaxInactiveInterval().getSeconds())));
     for (String name : old.getAttributeNames()) {
       fields.put(Stored.fieldOf(name), hash.get(ATTRIBUTE + name));
     }
-    String user = Records.userOf(nameOf.apply(old));
+    long idleSeconds = Records.secondsOf(old.getMaxInactiveInterval());
+    if (requestState.isPassive) {
+      // The session keeps its deadline. The next ordinary request applies the whole interval.
+      long unusedSeconds = Duration.between(old.getLastAccessedTime(), Instant.now()).toSeconds();
+      idleSeconds = Math.max(idleSeconds - Math.max(unusedSeconds, 0), 1);
+      fields.put(Stored.PENDING, Stored.digits(Stored.NO_DEADLINE));
+    }
     records.save(old.getId(), "NX", "AUTHAT", createdMs, Records.changing(fields),
-        "IDLE", Records.secondsOf(old.getMaxInactiveInterval()),
-        user.isEmpty() ? List.of() : List.of("USER", user, meta));
+        "IDLE", idleSeconds, loginOptions(old, requestState));
+  }
+
+  private List<Object> loginOptions(Session old, RequestState requestState) {
+    Owner owner = users.ownerOf(old);
+    if (owner.user().isEmpty()) {
+      return List.of();
+    }
+    var login = new Stored.Login(owner.actingAs(), users.labelOf(old, owner), 0);
+    List<Object> meta = new ArrayList<>(login.changesFrom(Stored.Login.NONE));
+    meta.addAll(requestState.meta());
+    return List.of("USER", owner.user(), Records.counted("META", meta));
   }
 
   /** Returns a user's session ids from the index of RedisIndexedSessionRepository. */
@@ -181,7 +202,8 @@ record OldKeys(
     redis.delete(prefix + "sessions:expires:" + id);
     redis.delete(keyOf(id));
     if (old != null) {
-      redis.opsForSet().remove(indexOf(nameOf.apply(old)), (Object) serializer.serialize(id));
+      redis.opsForSet().remove(
+          indexOf(users.settings().nameOf(old)), (Object) serializer.serialize(id));
     }
   }
 
@@ -196,7 +218,7 @@ record OldKeys(
     }
     try {
       Session session = decode(id, hash);
-      nameOf.apply(session); // This throws if the session's user cannot be read.
+      users.ownerOf(session); // This throws if the session's user cannot be read.
       return session;
     } catch (SerializationException | ExpressionException | ClassCastException
         | IllegalArgumentException | NullPointerException | LinkageError error) {

@@ -2,6 +2,10 @@ package cloakroom.spring;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import cloakroom.spring.Stored.Reread;
+import java.nio.ByteBuffer;
+import java.nio.CharBuffer;
+import java.nio.charset.CodingErrorAction;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
@@ -32,9 +36,13 @@ final class Records {
 
   private static final int ROTATE_ATTEMPTS_MAX = 50;
   private static final int USER_BYTES_MAX = 1024;
+  private static final int TEXT_BYTES_MAX = 200;
 
   private final Commands commands;
-  private final Compat.SeenOption seenOption = new Compat.SeenOption();
+  private final Compat.Option seenOption = new Compat.Option(Duration.ofSeconds(1));
+  private final Compat.Option reasonOption = new Compat.Option(Duration.ZERO);
+  private final Compat.Option ttlOption = new Compat.Option(Duration.ofMinutes(1));
+  private final Compat.BestEffort explanations = new Compat.BestEffort();
 
   Records(Commands commands) {
     this.commands = commands;
@@ -59,6 +67,14 @@ final class Records {
   static String userOf(String name) {
     return name.getBytes(UTF_8).length <= USER_BYTES_MAX
         ? name : "sha256:" + HexFormat.of().formatHex(sha256(name));
+  }
+
+  /** Cuts a label or a reason to the server's limit, between two characters. */
+  static String shortened(String text) {
+    ByteBuffer bytes = ByteBuffer.allocate(TEXT_BYTES_MAX);
+    UTF_8.newEncoder().onMalformedInput(CodingErrorAction.REPLACE)
+        .encode(CharBuffer.wrap(text), bytes, true);
+    return new String(bytes.array(), 0, bytes.position(), UTF_8);
   }
 
   /** Returns the id of an internal record. It is shorter than a token, so no cookie matches it. */
@@ -99,11 +115,11 @@ final class Records {
   }
 
   /**
-   * Builds the option that notes a pending logout in the meta too. If the session times out before
+   * Builds the pair that notes a pending logout in the meta too. If the session times out before
    * its browser returns, it loses its fields, and its remember cookie must still not resume it.
    */
   static List<Object> logoutMeta(String handle) {
-    return List.of("META", 1, LOGGED_OUT, handle);
+    return List.of(LOGGED_OUT, handle);
   }
 
   /**
@@ -111,16 +127,20 @@ final class Records {
    *
    * @param stored the session, or null if the id opens none
    * @param replacedAgo how long ago a login or renewal replaced the id, or null if none did
+   * @param extension the extension that is due and that the lookup has left out, or null
    */
-  record Lookup(Stored stored, Duration replacedAgo) {
+  record Lookup(Stored stored, Duration replacedAgo, Extension extension) {
     boolean wasReplaced() {
       return replacedAgo != null;
     }
   }
 
-  /** Looks up an id, and extends its session. A replaced id does not count as reuse. */
-  Lookup lookUpAndExtend(String id) {
-    return get(id, List.of());
+  /**
+   * Looks up an id as a use of its session, but leaves the extension to the caller. A server before
+   * 0.7.0 extends the session at once. A replaced id does not count as reuse.
+   */
+  Lookup lookUpForUse(String id) {
+    return ttlOption.send(List.of("NOEXTEND", "WITHTTL"), options -> get(id, options));
   }
 
   /** Looks up an id without extending its session. */
@@ -136,13 +156,44 @@ final class Records {
   private Lookup get(String id, List<Object> options) {
     try {
       Reply reply = commands.onToken("GET", tokenOf(id), options, "NOREUSE");
-      return new Lookup(liveSessionOf(id, reply), null);
+      Map<String, Reply> named = reply.isNil() ? Map.of() : reply.map();
+      boolean isDue = named.containsKey("quiet") && named.get("quiet").number() == 0;
+      return new Lookup(liveSessionOf(id, named), null,
+          isDue ? new Extension(this, id, named.get("ttl").number()) : null);
     } catch (DataAccessException error) {
       if (!Commands.codeOf(error).equals("REPLACED")) {
         throw error;
       }
       long millis = Long.parseLong(Commands.messageOf(error).split(" ")[1]);
-      return new Lookup(null, Duration.ofMillis(millis));
+      return new Lookup(null, Duration.ofMillis(millis), null);
+    }
+  }
+
+  /** Returns the time until the session of an id ends, or null. This extends nothing. */
+  Duration timeLeft(String id) {
+    Map<String, Reply> named = ttlOption.send(List.of("WITHTTL"),
+        option -> getUnlessReplaced(id, "NOTOUCH", "FIELDS", 1, Stored.PENDING, option));
+    if (named.isEmpty()) {
+      return null;
+    }
+    long nowMs = System.currentTimeMillis();
+    long ttlMs = named.containsKey("ttl")
+        ? named.get("ttl").number() : named.get("deadline").number() - nowMs;
+    Reply pending = named.get("fields").map().get(Stored.PENDING);
+    long pendingMs = pending == null ? ttlMs : Long.parseLong(pending.text()) - nowMs;
+    return pendingMs <= 0 ? null : Duration.ofMillis(Math.min(ttlMs, pendingMs));
+  }
+
+  /** Returns the reply of SESSION.GET, which is empty if the id opens no session. */
+  private Map<String, Reply> getUnlessReplaced(String id, Object... options) {
+    try {
+      Reply reply = commands.onToken("GET", tokenOf(id), "NOREUSE", List.of(options));
+      return reply.isNil() ? Map.of() : reply.map();
+    } catch (DataAccessException error) {
+      if (Commands.codeOf(error).equals("REPLACED")) {
+        return Map.of();
+      }
+      throw error;
     }
   }
 
@@ -154,7 +205,7 @@ final class Records {
   /** Reads a session by its handle, and returns it under the given id, or null if not found. */
   Stored read(ListedId listed, String id) {
     Reply reply = commands.inNamespace("READ", listed.user(), listed.handle());
-    Stored stored = liveSessionOf(id, reply);
+    Stored stored = reply.isNil() ? null : liveSessionOf(id, reply.map());
     if (stored == null || !stored.fields().isEmpty()) {
       return stored;
     }
@@ -178,23 +229,15 @@ final class Records {
 
   /** Reads a session again. Returns null if it has ended, or if its id or user has changed. */
   Reread reread(Stored read) {
-    Reply reply;
-    try {
-      reply = withSeen(read.version(),
-          seen -> commands.onToken("GET", tokenOf(read.id()), "NOTOUCH", "NOREUSE", seen));
-    } catch (DataAccessException error) {
-      if (Commands.codeOf(error).equals("REPLACED")) {
-        return null;
-      }
-      throw error;
-    }
-    Stored latest = liveSessionOf(read.id(), reply);
+    Map<String, Reply> named =
+        withSeen(read.version(), seen -> getUnlessReplaced(read.id(), "NOTOUCH", seen));
+    Stored latest = liveSessionOf(read.id(), named);
     boolean isSameSession = latest != null
         && latest.handle().equals(read.handle()) && latest.user().equals(read.user());
     if (!isSameSession) {
       return null;
     }
-    Reply updated = reply.map().getOrDefault("updated", new Reply(List.of()));
+    Reply updated = named.getOrDefault("updated", new Reply(List.of()));
     Set<String> names = new HashSet<>(updated.list().stream().map(Reply::text).toList());
     return new Reread(read, latest, names);
   }
@@ -203,11 +246,11 @@ final class Records {
    * Returns the session in a reply, or null if there is none. A session that is past the deadline
    * in {@link Stored#PENDING} has timed out without the server's knowledge, so this ends it.
    */
-  private Stored liveSessionOf(String id, Reply reply) {
-    if (reply.isNil()) {
+  private Stored liveSessionOf(String id, Map<String, Reply> named) {
+    if (named.isEmpty()) {
       return null;
     }
-    Stored stored = parse(id, reply);
+    Stored stored = parse(id, named);
     if (!stored.isOverdue()) {
       return stored;
     }
@@ -219,12 +262,11 @@ final class Records {
     return null;
   }
 
-  private static Stored parse(String id, Reply reply) {
-    Map<String, Reply> named = reply.map();
+  private static Stored parse(String id, Map<String, Reply> named) {
     Map<String, byte[]> fields = new HashMap<>();
     named.get("fields").map().forEach((name, value) -> fields.put(name, value.bytes()));
     return new Stored(id, named.get("handle").text(), named.get("user").text(),
-        named.get("version").number(), named.get("seen").time(), fields);
+        named.get("version").number(), named.get("seen").time(), fields, Stored.Login.of(named));
   }
 
   /**
@@ -232,7 +274,7 @@ final class Records {
    * SESSION.UPDATE has changed after that version, and a read names them.
    */
   <T> T withSeen(long version, Function<List<Object>, T> command) {
-    return seenOption.send(version, command);
+    return seenOption.send(List.of("SEEN", version), command);
   }
 
   /** Saves a session. Returns its handle, or null if a condition in the options fails. */
@@ -288,6 +330,11 @@ final class Records {
     }
   }
 
+  /** Extends the session of an id, if there is one. Unlike a save, a read never waits for that. */
+  void extend(String id) {
+    getUnlessReplaced(id, "NODATA");
+  }
+
   /** Extends a user's session by its handle. */
   void extend(String user, String handle) {
     commands.inNamespace("CHECK", "TOUCH", "USERS", 1, user, handle);
@@ -301,6 +348,17 @@ final class Records {
   /** Ends the user's sessions that the options name, and returns how many. */
   long revoke(String user, Object... options) {
     return commands.inNamespace("REVOKE", user, options).number();
+  }
+
+  /** Revokes with a reason for the history. A server before 0.7.0 revokes without it. */
+  long revokeFor(String reason, String user, Object... options) {
+    return reasonOption.send(
+        List.of("REASON", shortened(reason)), option -> revoke(user, List.of(options), option));
+  }
+
+  /** Tells the history why the store has just logged out the session of an id. */
+  void explain(String id, String detail) {
+    explanations.send(() -> commands.onToken("EXPLAIN", tokenOf(id), detail));
   }
 
   /**

@@ -62,6 +62,9 @@ final class RememberMe implements RememberMeServices {
   @Override
   public Authentication autoLogin(HttpServletRequest request, HttpServletResponse response) {
     RequestState requestState = RequestState.current();
+    if (requestState.isPassive) {
+      return null;
+    }
     if (requestState.rememberedLogin != null) {
       // Spring asks again for the error page. Its first check has replaced a persistent token, so
       // it would now take the request's cookie for a stolen one, and delete the user's tokens.
@@ -234,6 +237,9 @@ final class RememberMe implements RememberMeServices {
     requestState.hasCheckedCredential = true;
     if (requestState.ownSession != null) {
       saveLogin(requestState.ownSession, login);
+      if (requestState.ownSession.stored().owner().isImpersonating()) {
+        return; // The employee keeps his cookie, and gets none for the customer.
+      }
     }
     Runnable sendCookie = () -> services().loginSuccess(request, response, login);
     sendCookie.run();
@@ -246,7 +252,8 @@ final class RememberMe implements RememberMeServices {
     own.saveEarly();
     // A password login ends the device's earlier secret. A second factor, such as a one-time token,
     // keeps the cookie that the password's login has just set.
-    if (wasLoggedIn && login instanceof UsernamePasswordAuthenticationToken) {
+    if (wasLoggedIn && login instanceof UsernamePasswordAuthenticationToken
+        && !own.stored().owner().isImpersonating()) {
       backend.rememberedDevices().endDevicesOfCookies(own.requestState());
       backend.rememberedDevices().endOwnSecret(own.requestState());
     }

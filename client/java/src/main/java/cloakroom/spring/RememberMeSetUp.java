@@ -2,6 +2,8 @@ package cloakroom.spring;
 
 import jakarta.servlet.Filter;
 import jakarta.servlet.http.Cookie;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.List;
@@ -11,6 +13,7 @@ import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.context.ApplicationContext;
+import org.springframework.security.core.Authentication;
 import org.springframework.security.web.authentication.AbstractAuthenticationProcessingFilter;
 import org.springframework.security.web.authentication.NullRememberMeServices;
 import org.springframework.security.web.authentication.RememberMeServices;
@@ -59,22 +62,44 @@ final class RememberMeSetUp {
       return;
     }
     seen.add(services);
-    CookieFormat format = CookieFormat.of(services);
-    if (format == null) {
-      RememberMe.warnOfUnlinkedCookies(
-          services.getClass().getName() + " has its own cookie format");
-      return;
-    }
     if (isStateless(filter)) {
       RememberMe.warnOfUnlinkedCookies("a filter chain with \"remember me\" is stateless");
       return;
     }
+    new DirectFieldAccessor(filter).setPropertyValue("rememberMeServices", wrapperOf(services));
+  }
+
+  private RememberMeServices wrapperOf(RememberMeServices services) {
+    CookieFormat format = CookieFormat.of(services);
+    if (format == null) {
+      RememberMe.warnOfUnlinkedCookies(
+          services.getClass().getName() + " has its own cookie format");
+      return new Unlinked(services);
+    }
     if (context.getBeanNamesForType(ServletConfiguration.Sessions.class).length == 0) {
       RememberMe.warnOfUnlinkedCookies("the application has its own SessionRepositoryFilter");
-      return;
+      return new Unlinked(services);
     }
-    RememberMe wrapper = wrappers.computeIfAbsent(services, same -> wrap(format));
-    new DirectFieldAccessor(filter).setPropertyValue("rememberMeServices", wrapper);
+    return wrappers.computeIfAbsent(services, same -> wrap(format));
+  }
+
+  /** Services whose cookies cannot be linked. A passive request still leaves them alone. */
+  private record Unlinked(RememberMeServices services) implements RememberMeServices {
+    @Override
+    public Authentication autoLogin(HttpServletRequest request, HttpServletResponse response) {
+      return RequestState.current().isPassive ? null : services.autoLogin(request, response);
+    }
+
+    @Override
+    public void loginFail(HttpServletRequest request, HttpServletResponse response) {
+      services.loginFail(request, response);
+    }
+
+    @Override
+    public void loginSuccess(
+        HttpServletRequest request, HttpServletResponse response, Authentication login) {
+      services.loginSuccess(request, response, login);
+    }
   }
 
   private static boolean isStateless(RememberMeAuthenticationFilter filter) {
@@ -131,7 +156,12 @@ final class RememberMeSetUp {
         new DirectFieldAccessor(filter).getPropertyValue("handler.logoutHandlers");
     LogoutHandler unlink = (request, response, login) -> wrapper.linker().logOut(request);
     int at = Math.max(handlers.indexOf(wrapper.services()), 0);
-    handlers.set(at, new CompositeLogoutHandler(unlink, handlers.get(at)));
+    LogoutHandler next = handlers.get(at);
+    // Persistent services delete all tokens of the login's user, who must not be the customer.
+    LogoutHandler forOwner = (request, response, login) -> next.logout(
+        request, response, Security.ownersLogin(RequestState.current().ownSession, login));
+    handlers.set(at,
+        new CompositeLogoutHandler(unlink, next == wrapper.services() ? forOwner : next));
   }
 
   private void checkServer() {

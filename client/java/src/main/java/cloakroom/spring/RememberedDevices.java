@@ -142,7 +142,8 @@ final class RememberedDevices {
     }
     Map<String, Reply> named = reply.map();
     return new Stored(Records.idOf(named.get("token").text()), named.get("handle").text(),
-        named.get("user").text(), named.get("version").number(), Instant.now(), Map.of());
+        named.get("user").text(), named.get("version").number(), Instant.now(), Map.of(),
+        Stored.Login.NONE);
   }
 
   /** Ends the device of a secret, even if its session has timed out. */
@@ -295,7 +296,7 @@ final class RememberedDevices {
   void keepCookiesAfterLostReply(RequestState requestState) {
     Stored own = requestState.ownSession.stored();
     long relinkedAgoMs = System.currentTimeMillis() - own.number(Stored.RELINKED, 0);
-    if (relinkedAgoMs >= BrowserSessions.LATE_FOR.toMillis()) {
+    if (requestState.isPassive || relinkedAgoMs >= BrowserSessions.LATE_FOR.toMillis()) {
       return;
     }
     keep(requestState, cookie -> {

@@ -175,14 +175,14 @@ final class RememberedLogin {
    * only now can the request still go on with a visitor.
    */
   void store(CloakroomSession session) {
-    if (session.hasDeviceToResume() && session.willHaveUser()) {
+    if (session.hasDeviceToResume() && session.ownership().willHaveUser()) {
       resumeDevice(session);
     }
     if (stage != Stage.RESUMED) {
       return;
     }
     close();
-    if (!session.isLive() || session.changesUser()) {
+    if (!session.isLive() || session.ownership().changesOwner()) {
       return; // In the second case, a success handler has yet to set the device's principal name.
     }
     try {
@@ -292,7 +292,7 @@ final class RememberedLogin {
   private Stored createOrJoin(String id, Duration interval) {
     long nowMs = System.currentTimeMillis();
     backend.records().save(id, "NX", "USER", user, "AUTHAT", cookie.issuedMs(),
-        "IDLE", Records.secondsOf(interval), RequestState.current().metaOption(),
+        "IDLE", Records.secondsOf(interval), Records.counted("META", RequestState.current().meta()),
         Records.changing(Map.of(Stored.CREATED, Stored.digits(nowMs))));
     Stored found = backend.records().peek(id);
     if (found == null || !found.user().equals(user)) {
@@ -339,7 +339,7 @@ final class RememberedLogin {
   private Stored unopenedSession() {
     String handle = isLinked() ? device.handle() : null;
     String unusedId = backend.settings().ids().generate();
-    return new Stored(unusedId, handle, user, 0, Instant.now(), Map.of());
+    return new Stored(unusedId, handle, user, 0, Instant.now(), Map.of(), Stored.Login.NONE);
   }
 
   private void endPreviousSession(Stored previous) {

@@ -1,5 +1,8 @@
 package cloakroom.spring;
 
+import cloakroom.spring.Commands.AuthAge;
+import cloakroom.spring.Stored.Reread;
+import cloakroom.spring.config.PassiveRequests;
 import jakarta.servlet.FilterChain;
 import jakarta.servlet.ServletException;
 import jakarta.servlet.ServletRequest;
@@ -93,6 +96,15 @@ final class RequestState {
   /** Whether the request is still in the servlet filters, such as Spring Security's. */
   boolean isInFilters;
 
+  /** Whether the request is marked as passive, and the application has changed nothing so far. */
+  boolean isPassive;
+
+  /** The extension that is due for the request's own session, or null. */
+  Extension extension;
+
+  /** Whether the application has put the session's last access back to the stored time. */
+  private boolean isUseWithdrawn;
+
   // These three are null outside of a request.
   private HttpServletRequest request;
   private HttpServletResponse response;
@@ -116,12 +128,13 @@ final class RequestState {
   }
 
   /** The servlet filter that sets up the request's state before Spring Session's filter runs. */
-  static void firstFilter(ServletRequest request, ServletResponse response, FilterChain chain)
-      throws IOException, ServletException {
+  static void firstFilter(ServletRequest request, ServletResponse response, FilterChain chain,
+      PassiveRequests passive) throws IOException, ServletException {
     RequestState state = (RequestState) request.getAttribute(RequestState.class.getName());
     if (state == null) {
       state = new RequestState();
       state.begin((HttpServletRequest) request, (HttpServletResponse) response);
+      state.isPassive = passive.matches(state.request);
       request.setAttribute(RequestState.class.getName(), state);
     }
     RequestState outer = CURRENT.get();
@@ -130,6 +143,9 @@ final class RequestState {
       chain.doFilter(request, response);
     } finally {
       CURRENT.set(outer);
+      if (state.extension != null) {
+        state.extension.stopTimer();
+      }
     }
   }
 
@@ -142,7 +158,7 @@ final class RequestState {
     RequestState state = current();
     state.isInFilters = false;
     try {
-      state.saveIfUserChanged();
+      state.saveIfOwnerChanged();
     } catch (LoginRefusedException refused) {
       ((HttpServletResponse) response).setStatus(HttpServletResponse.SC_FORBIDDEN);
       return;
@@ -200,10 +216,36 @@ final class RequestState {
         && RememberedDevices.isSecretOf(secret, ownSession.stored().handle());
   }
 
-  /** Saves the request's own session now if its user has changed. */
-  void saveIfUserChanged() {
+  /** Saves the request's own session now if its user has changed, or whom he acts as. */
+  void saveIfOwnerChanged() {
     if (ownSession != null) {
-      ownSession.saveIfUserChanged();
+      ownSession.saveIfOwnerChanged();
+    }
+  }
+
+  /** Notes that the last access of the request's own session was set, to a new time or the old. */
+  void noteUse(boolean isUse) {
+    isUseWithdrawn = !isUse;
+    if (extension != null) {
+      extension.startTimer();
+    }
+  }
+
+  /** Sends the extension if it is due, and the request has used its HttpSession. */
+  void extendIfDue() {
+    if (extension != null && extension.wasSessionUsed() && !isUseWithdrawn) {
+      extension.send();
+      ownSession.setStored(ownSession.stored().withSeen(ownSession.getLastAccessedTime()));
+      markActive();
+    }
+  }
+
+  /** Follows a command that has extended the request's session. */
+  void markActive() {
+    isPassive = false;
+    if (extension != null) {
+      extension.stopTimer();
+      extension = null;
     }
   }
 
@@ -232,9 +274,9 @@ final class RequestState {
     return hasDeviceToResume() && device.equals(rememberedLogin.device());
   }
 
-  /** Returns the META option that describes the device. */
-  List<Object> metaOption() {
-    return Records.counted("META", meta);
+  /** Returns the pairs of meta that describe the device. */
+  List<Object> meta() {
+    return meta;
   }
 
   /**

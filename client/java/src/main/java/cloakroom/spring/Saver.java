@@ -30,8 +30,8 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
     STORED,
 
     /**
-     * Nothing was sent, because the request may not start a session. The session works until the
-     * request ends, and {@link BrowserSessions.GuardedIdResolver} sets no cookie for it.
+     * Nothing was sent, because the request is passive or may not start a session. The session
+     * works until the request ends, and {@link BrowserSessions.GuardedIdResolver} sets no cookie.
      */
     WITHHELD,
 
@@ -60,7 +60,7 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
   private static final Log LOG = LogFactory.getLog(CloakroomSession.class);
 
   void save() {
-    if (session.hasDeviceToResume() && session.willHaveUser()) {
+    if (session.hasDeviceToResume() && session.ownership().willHaveUser()) {
       session.resumeDevice();
     }
     if (session.isLive()) {
@@ -105,18 +105,19 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
     }
   }
 
-  /** Sends the changes, unless one of the two rules below forbids it. */
+  /** Sends the changes, unless one of the rules below forbids it. */
   private Outcome write() {
     final boolean isNew = !session.stored().isSaved();
     Write write = Write.plan(backend, session, timing);
-    if (wouldReplaceNewerCookie(write)) {
+    boolean isPassive = session.requestState().isPassive && write.isOnlyBookkeeping();
+    if (isPassive || wouldReplaceNewerCookie(write)) {
       return Outcome.WITHHELD;
     }
     if (wouldRestoreEndedLogin(write)) {
       dropLogin("its session has ended");
       return Outcome.ENDED;
     }
-    boolean isSaved = write.send();
+    boolean isSaved = write.returnsToImpersonator() ? sendOrEnd(write) : write.send();
     if (!isSaved) {
       return Outcome.ENDED;
     }
@@ -131,6 +132,24 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
       session.requestState().onUserSwitch.run();
     }
     return Outcome.STORED;
+  }
+
+  /** A session that the server refuses to the employee must not go on as the customer's. */
+  private boolean sendOrEnd(Write write) {
+    try {
+      return write.send();
+    } catch (DataAccessException error) {
+      LoginRefusedException refusal = LoginRefusedException.of(error);
+      if (refusal == null) {
+        throw error;
+      }
+      backend.records().destroyByHandle(session.stored());
+      session.dropLogin();
+      if (timing == Timing.EARLY) {
+        throw refuseLogin(refusal);
+      }
+      return false;
+    }
   }
 
   private boolean hasAutomaticLogin() {
@@ -193,7 +212,7 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
 
   private AfterEnd classifyAfterEnd() {
     Stored read = session.stored();
-    if (!session.willHaveUser()) {
+    if (!session.ownership().willHaveUser()) {
       return read.isSaved() && read.hasUser() ? AfterEnd.LOG_OUT : AfterEnd.DROP_CHANGES;
     }
     if (!session.hasFreshId()) {

@@ -1,5 +1,7 @@
 package cloakroom.spring;
 
+import cloakroom.spring.Security.PasswordChecks;
+import cloakroom.spring.config.PassiveRequests;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
 import jakarta.servlet.http.HttpServletRequest;
@@ -7,9 +9,12 @@ import jakarta.servlet.http.HttpServletResponse;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.EnumSet;
+import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.function.Supplier;
 import org.springframework.beans.DirectFieldAccessor;
+import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
@@ -36,6 +41,7 @@ import org.springframework.session.web.http.SessionRepositoryFilter;
 import org.springframework.session.web.socket.events.SessionConnectEvent;
 import org.springframework.session.web.socket.server.SessionRepositoryMessageInterceptor;
 import org.springframework.util.StringUtils;
+import org.springframework.util.function.SingletonSupplier;
 import org.springframework.web.servlet.HandlerInterceptor;
 import org.springframework.web.servlet.ModelAndView;
 import org.springframework.web.servlet.handler.MappedInterceptor;
@@ -60,8 +66,13 @@ class ServletConfiguration {
       EnumSet.of(DispatcherType.REQUEST, DispatcherType.ASYNC, DispatcherType.ERROR);
 
   @Bean
-  FilterRegistrationBean<Filter> cloakroomFirstFilter(@Value(FILTER_ORDER) int sessionsOrder) {
-    var registration = new FilterRegistrationBean<Filter>(RequestState::firstFilter);
+  FilterRegistrationBean<Filter> cloakroomFirstFilter(
+      @Value(FILTER_ORDER) int sessionsOrder, ObjectProvider<PassiveRequests> marks) {
+    // Filters are created before the web server, which is too early for the application's beans.
+    Supplier<List<PassiveRequests>> all = SingletonSupplier.of(() -> marks.stream().toList());
+    PassiveRequests any = request -> all.get().stream().anyMatch(each -> each.matches(request));
+    var registration = new FilterRegistrationBean<Filter>(
+        (request, response, chain) -> RequestState.firstFilter(request, response, chain, any));
     registration.setDispatcherTypes(DISPATCHES);
     registration.setOrder(Math.max(sessionsOrder, Ordered.HIGHEST_PRECEDENCE + 1) - 1);
     return registration;
@@ -115,7 +126,7 @@ class ServletConfiguration {
         @Override
         public void postHandle(HttpServletRequest request, HttpServletResponse response,
             Object handler, ModelAndView view) {
-          RequestState.current().saveIfUserChanged();
+          RequestState.current().saveIfOwnerChanged();
         }
       });
     }

@@ -4,8 +4,10 @@ import static org.springframework.session.FindByIndexNameSessionRepository.PRINC
 
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -35,6 +37,7 @@ import org.springframework.session.events.SessionExpiredEvent;
 public class SessionWatcher implements SmartLifecycle {
   private static final Log LOG = LogFactory.getLog(SessionWatcher.class);
   private static final int CHECKS_MAX = 1000;
+  private static final int COMPARISONS_MAX = 200;
   private static final long TICK_MS = 1000;
 
   /** The server also reports this mark for the sessions of a shard that does not answer. */
@@ -67,6 +70,12 @@ public class SessionWatcher implements SmartLifecycle {
 
     /** The session's mark, which changes when a remember cookie resumes it. */
     long mark = UNKNOWN_MARK;
+
+    /** Whom the user was impersonating when the first socket opened, or an empty string. */
+    volatile String actingAs = "";
+
+    /** When {@link #actingAs} was last compared with the server's, in Unix milliseconds. */
+    long comparedMs;
   }
 
   /** A user's session to check, and what to do if it has ended. */
@@ -116,6 +125,46 @@ public class SessionWatcher implements SmartLifecycle {
 
   KnownSessions known() {
     return known;
+  }
+
+  /** Notes a session that a request has read or saved. */
+  void track(Stored stored) {
+    known.track(stored);
+    closeSocketsOfEarlierUser(stored);
+  }
+
+  /** A socket keeps the user of its handshake, so it closes as an impersonation begins or ends. */
+  void closeSocketsOfEarlierUser(Stored stored) {
+    Watch watch = watches.get(stored.id());
+    if (watch != null && !watch.actingAs.equals(stored.owner().actingAs())) {
+      thread.execute(() -> attempt(() -> compareActingAs(stored.id(), watch)));
+    }
+  }
+
+  private void compareActingAs(String id, Watch watch) {
+    if (watch.user.isEmpty()) {
+      return;
+    }
+    watch.comparedMs = System.currentTimeMillis();
+    Map<String, Reply> device = records.listByHandle(watch.user).get(watch.handle);
+    if (device == null || watch.actingAs.equals(Objects.toString(Device.actingAs(device), ""))) {
+      return;
+    }
+    boolean wasWatched = watches.remove(id, watch);
+    if (wasWatched) {
+      publishEnd(EndEvent.DESTROYED, stubOf(id, watch.user));
+    }
+  }
+
+  /**
+   * Finds the impersonations that other processes have begun or ended. That takes one command per
+   * session, so a check covers those that impersonate, and then those that have waited longest.
+   */
+  private void compareSomeActingAs() {
+    Comparator<Watch> order = Comparator.comparing((Watch watch) -> watch.actingAs.isEmpty())
+        .thenComparingLong(watch -> watch.comparedMs);
+    watches.entrySet().stream().sorted(Map.Entry.comparingByValue(order)).limit(COMPARISONS_MAX)
+        .forEach(each -> compareActingAs(each.getKey(), each.getValue()));
   }
 
   /** Runs a delete command, and publishes an event if it deleted the session. */
@@ -250,7 +299,7 @@ public class SessionWatcher implements SmartLifecycle {
     }
     boolean livesUnderOtherId = isLiveLogin(old);
     if (livesUnderOtherId) {
-      known.track(new Stored(old.id(), old.handle(), old.user(), 0, Instant.now(), old.fields()));
+      known.track(old.withSeen(Instant.now()));
     } else if (found.wasReplaced()) {
       known.untrack(old.handle()); // It may go on under an id that this process cannot follow.
     } else {
@@ -278,6 +327,7 @@ public class SessionWatcher implements SmartLifecycle {
     }
     watch.user = stored.user();
     watch.handle = stored.handle();
+    watch.actingAs = stored.owner().actingAs();
     if (stored.hasUser()) {
       Reply mark = records.markOf(stored.user(), stored.handle());
       watch.mark = mark.isNil() ? UNKNOWN_MARK : mark.number();
@@ -294,6 +344,7 @@ public class SessionWatcher implements SmartLifecycle {
     checkInBatches(watches.entrySet().stream().filter(each -> !each.getValue().user.isEmpty())
         .map(each -> checkOfWatched(each.getKey(), each.getValue())).toList());
     attempt(() -> watches.forEach(this::lookUp));
+    attempt(this::compareSomeActingAs);
     checkInBatches(
         known.all().filter(last -> last.stored().hasUser()).map(this::checkOfKnown).toList());
     subscribe();
@@ -390,7 +441,8 @@ public class SessionWatcher implements SmartLifecycle {
       successor = records.peek(old.id()); // After a logout, the id may go on anonymously.
     }
     // Use the message's user, because the session may have logged in at another process.
-    endKnown(new Stored(old.id(), handle, user, 0, old.seen(), old.fields()), successor, kind);
+    var ended = new Stored(old.id(), handle, user, 0, old.seen(), old.fields(), old.login());
+    endKnown(ended, successor, kind);
   }
 
   private static ScheduledThreadPoolExecutor newThread() {

@@ -1,5 +1,8 @@
 package cloakroom.spring;
 
+import cloakroom.spring.Stored.Reread;
+import cloakroom.spring.Users.Owner;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -44,6 +47,8 @@ final class Write {
     REMOVE_USER
   }
 
+  private static final String REPLACED_BY_LOGIN = "replaced by a login";
+
   private final Backend backend;
   private final CloakroomSession session;
   private final RequestState requestState;
@@ -54,8 +59,14 @@ final class Write {
   /** The fields to change. A null value deletes its field. */
   private final Map<String, byte[]> changes;
 
-  /** The user after this save, or an empty string. */
+  /** The owner after this save. */
+  private final Owner owner;
+
+  /** The owner's user, or an empty string. */
   private final String user;
+
+  /** What the server has about the login after this save. It is null until {@link #send}. */
+  private Stored.Login login;
 
   private final SaveKind kind;
 
@@ -63,12 +74,13 @@ final class Write {
   private final boolean hasNewId;
 
   private Write(Backend backend, CloakroomSession session, Stored read,
-      Map<String, byte[]> changes, String user) {
+      Map<String, byte[]> changes, Owner owner) {
     this.backend = backend;
     this.session = session;
     this.read = read;
     this.changes = changes;
-    this.user = user;
+    this.owner = owner;
+    user = owner.user();
     requestState = session.requestState();
     hasNewId = read.isSaved() && !session.getId().equals(read.id());
     kind = classifySave();
@@ -76,13 +88,14 @@ final class Write {
 
   /** Works out what a save must send. */
   static Write plan(Backend backend, CloakroomSession session, Saver.Timing timing) {
+    session.ownership().settleImpersonator();
     Stored read = session.stored();
     Map<String, byte[]> changes = changedFields(backend.settings(), session, timing);
-    String user = session.userAfter(changes.keySet());
-    if (!user.isEmpty() && read.isExpiredLogin() && !session.hasFreshId()) {
+    Owner owner = session.ownership().ownerAfter(changes.keySet());
+    if (!owner.user().isEmpty() && read.isExpiredLogin() && !session.hasFreshId()) {
       session.changeSessionId(); // An id that expireNow has ended must not be reused for a login.
     }
-    return new Write(backend, session, read, changes, user);
+    return new Write(backend, session, read, changes, owner);
   }
 
   private SaveKind classifySave() {
@@ -139,12 +152,29 @@ final class Write {
     return kind == SaveKind.CREATE;
   }
 
+  /** Whether the save passes a customer's session to the employee who was acting as her. */
+  boolean returnsToImpersonator() {
+    return switchesUser() && session.ownership().returnsToImpersonator(owner);
+  }
+
+  /** Whether the save has nothing that the application has changed. */
+  boolean isOnlyBookkeeping() {
+    boolean keepsIdAndOwner = (kind == SaveKind.MERGE || kind == SaveKind.CREATE)
+        && !session.needsExtending() && !session.isListed();
+    Duration interval = read.interval(backend.settings().timeout());
+    return keepsIdAndOwner && session.getMaxInactiveInterval().getSeconds() == interval.getSeconds()
+        && changes.keySet().stream()
+            .allMatch(field -> session.attributes().isBookkeeping(field, read));
+  }
+
   /** Sends the commands. Returns false if the session has ended, or its id was replaced. */
   boolean send() {
+    login = new Stored.Login(owner.actingAs(), label(), isLogin() ? 0 : read.login().authAtMs());
     if (session.isListed()) {
       return updateListedSession();
     }
     if (hasNothingToSend()) {
+      extendIfDue();
       return true;
     }
     String handle = runStep();
@@ -156,8 +186,31 @@ final class Write {
       backend.events().known().markEnded(read.handle());
     }
     setStored(new Stored(session.getId(), handle, user, read.version(),
-        session.getLastAccessedTime(), read.fieldsAfter(changes)));
+        session.getLastAccessedTime(), read.fieldsAfter(changes), login));
+    if (session.isOwn()) {
+      requestState.markActive();
+    }
+    explainEndOfEarlierLogin();
     return true;
+  }
+
+  private void extendIfDue() {
+    if (session.isOwn() && requestState.extension != null) {
+      requestState.extendIfDue();
+      setStored(session.stored());
+    }
+  }
+
+  /** The history would otherwise show that the user has logged out. */
+  private void explainEndOfEarlierLogin() {
+    Reread previous = session.previousSession();
+    if (switchesUser()) {
+      backend.records().explain(session.getId(), REPLACED_BY_LOGIN);
+    } else if (kind == SaveKind.CREATE_WITH_LOGIN && previous != null) {
+      boolean isSameUser = previous.read().user().equals(user);
+      backend.records().explain(
+          previous.read().id(), isSameUser ? "session id replaced" : REPLACED_BY_LOGIN);
+    }
   }
 
   private String runStep() {
@@ -173,26 +226,27 @@ final class Write {
   }
 
   private boolean hasNothingToSend() {
-    return kind == SaveKind.MERGE && changes.isEmpty() && !session.needsExtending();
+    return kind == SaveKind.MERGE && changes.isEmpty() && !session.needsExtending()
+        && metaChanges().isEmpty();
   }
 
   /** Stores a new anonymous session. */
   private String create() {
-    applyConcurrentChanges(previousSession());
+    applyConcurrentChanges(session.previousSession());
     return save(allFields(), idleTimeout(), "LOGOUT", "REPLACE");
   }
 
   /** Stores a login in a new session. */
   private String startNewSession() {
     endDevicesOfRememberCookies();
-    applyConcurrentChanges(previousSession());
+    applyConcurrentChanges(session.previousSession());
     addLoginFields();
     return save(allFields(), idleTimeout(), loginOptions(), "REPLACE");
   }
 
   /** Sends only what this request has changed, by the rule "saves merge". */
   private String merge() {
-    applyConcurrentChanges(previousSession());
+    applyConcurrentChanges(session.previousSession());
     skipFieldsUpdatedElsewhere();
     List<Object> options = mergeOptions();
     if (user.isEmpty()) {
@@ -205,7 +259,7 @@ final class Write {
   /** Merges the changes, and gives the session its new id in the same command. */
   private String renew() {
     backend.oldKeys().delete(read.id());
-    applyConcurrentChanges(previousSession());
+    applyConcurrentChanges(session.previousSession());
     skipFieldsUpdatedElsewhere();
     if (user.isEmpty()) {
       return rotateSession(mergeOptions(), noAbsoluteTimeout());
@@ -222,7 +276,7 @@ final class Write {
     if (hasNewId) {
       backend.oldKeys().delete(read.id());
     }
-    applyConcurrentChanges(previousSession());
+    applyConcurrentChanges(session.previousSession());
     addLoginFields();
     List<Object> options = List.of(Records.changing(changes), idleTimeout(), loginOptions());
     if (hasNewId) {
@@ -243,7 +297,7 @@ final class Write {
     backend.oldKeys().delete(read.id());
     Reread reread = backend.records().reread(read);
     applyConcurrentChanges(reread);
-    return endLogin(List.of("LOGOUT"));
+    return endLogin(List.of("LOGOUT", Records.counted("META", metaChanges())));
   }
 
   /**
@@ -290,9 +344,9 @@ final class Write {
     addPendingChange();
     Records records = backend.records();
     if (!changes.isEmpty()) {
-      List<Object> logoutMeta = user.isEmpty() ? Records.logoutMeta(read.handle()) : List.of();
-      long count =
-          records.update(read.user(), List.of("HANDLE", read.handle(), logoutMeta), changes);
+      List<Object> meta = Records.counted(
+          "META", user.isEmpty() ? List.of(Records.logoutMeta(read.handle())) : metaChanges());
+      long count = records.update(read.user(), List.of("HANDLE", read.handle(), meta), changes);
       if (count == 0) {
         return false;
       }
@@ -303,7 +357,7 @@ final class Write {
     if (session.needsExtending()) {
       records.extend(read.user(), read.handle());
     }
-    session.setStored(read.withChanges(changes));
+    session.setStored(read.withChanges(changes).withLogin(login));
     return true;
   }
 
@@ -319,7 +373,7 @@ final class Write {
 
   private void setStored(Stored stored) {
     session.setStored(stored);
-    backend.events().known().track(stored);
+    backend.events().track(stored);
   }
 
   /** Ends the browser's earlier device first, so that it does not count toward a session limit. */
@@ -327,11 +381,6 @@ final class Write {
     if (session.isOwn()) {
       backend.rememberedDevices().endDevicesOfCookies(requestState);
     }
-  }
-
-  /** Returns the ended session whose data this one may have copied, or null. */
-  private Reread previousSession() {
-    return session.isOwn() ? requestState.previousSession : null;
   }
 
   /**
@@ -377,13 +426,48 @@ final class Write {
     if (changes.containsKey(Stored.INTERVAL)) {
       options.add(idleTimeout());
     }
+    options.add(Records.counted("META", metaChanges()));
     return options;
   }
 
   private List<Object> loginOptions() {
     assert !user.isEmpty() : "a login has a user";
-    List<Object> meta = session.isOwn() ? requestState.metaOption() : List.of();
-    return List.of("USER", user, requestState.authAgeOption(user), meta);
+    List<Object> meta = new ArrayList<>(login.replacing(earlierLogin()));
+    if (session.isOwn()) {
+      meta.addAll(requestState.meta());
+    }
+    // The employee was last known to be logged in when the impersonation began.
+    List<Object> age = returnsToImpersonator()
+        ? List.of("AUTHAT", read.login().authAtMs()) : requestState.authAgeOption(user);
+    return List.of("USER", user, age, Records.counted("META", meta));
+  }
+
+  /** The customer's login goes with its meta, as another tab may have left the impersonation. */
+  private List<Object> metaChanges() {
+    boolean storesCustomer = owner.isImpersonating() && Attributes.namesUser(changes.keySet());
+    Stored.Login old = read.login();
+    return login.changesFrom(storesCustomer ? new Stored.Login("", old.label(), 0) : old);
+  }
+
+  /** Returns the stored login. For a new session, it is the user's login that this one copies. */
+  private Stored.Login earlierLogin() {
+    Reread previous = session.previousSession();
+    boolean isCopy = !read.isSaved() && previous != null && previous.read().user().equals(user);
+    return isCopy ? previous.read().login() : read.login();
+  }
+
+  /** Asks the application for the label at each login, also by the same user or by her cookie. */
+  private String label() {
+    if (user.isEmpty()) {
+      return "";
+    }
+    String earlier = switchesUser() ? "" : earlierLogin().label();
+    boolean logsInAgain = changes.containsKey(Security.CONTEXT) && !read.owner().isImpersonating()
+        && (hasNewId || requestState.rememberedLogin != null);
+    boolean asks =
+        owner.isImpersonating() ? isLogin() && earlier.isEmpty() : isLogin() || logsInAgain;
+    String label = asks ? backend.users().labelOf(session, owner) : "";
+    return label.isEmpty() ? earlier : label;
   }
 
   private List<Object> idleTimeout() {

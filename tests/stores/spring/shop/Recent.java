@@ -1,0 +1,135 @@
+package shop;
+
+import cloakroom.spring.CloakroomSessionRepository;
+import cloakroom.spring.config.PassiveRequests;
+import cloakroom.spring.config.SessionLabel;
+import jakarta.servlet.Filter;
+import jakarta.servlet.http.HttpServletRequest;
+import java.io.IOException;
+import java.security.Principal;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.OptionalLong;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
+import org.springframework.boot.web.servlet.FilterRegistrationBean;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Import;
+import org.springframework.security.core.userdetails.UserDetails;
+import org.springframework.session.Session;
+import org.springframework.session.SessionRepository;
+import org.springframework.session.web.http.SessionRepositoryFilter;
+import org.springframework.util.Assert;
+import org.springframework.web.bind.annotation.GetMapping;
+import org.springframework.web.bind.annotation.ModelAttribute;
+import org.springframework.web.bind.annotation.RestController;
+import org.springframework.web.servlet.ModelAndView;
+import org.springframework.web.servlet.mvc.support.RedirectAttributes;
+
+/** {@link Shop}, with all that needs a package after 0.6.0. */
+@Configuration(proxyBeanMethods = false)
+@Import(Shop.class)
+class Recent {
+  @Bean
+  PassiveRequests passiveRequests() {
+    return request ->
+        request.getParameter("passive") != null || request.getRequestURI().equals("/ends");
+  }
+
+  @Bean
+  @ConditionalOnProperty("STORE_LABEL")
+  SessionLabel label() {
+    return (user, principal) -> {
+      Assert.state(!user.startsWith("unlabelled"), "the database is down");
+      return (principal instanceof UserDetails found ? found.getUsername() : user) + "@Example.org";
+    };
+  }
+
+  @RestController
+  record Devices(ObjectProvider<CloakroomSessionRepository> sessions) {
+    @ModelAttribute
+    void gate(HttpServletRequest request, Integer gate) throws IOException {
+      Pages.waitAt(request, gate);
+    }
+
+    @GetMapping("/devices")
+    Object devices(Principal user) {
+      return sessions.getObject().devices(user.getName()).stream().map(device -> {
+        Map<String, Object> shown = new HashMap<>();
+        shown.put("handle", device.handle());
+        shown.put("current", device.current());
+        shown.put("agent", device.agent());
+        shown.put("ip", device.ip());
+        shown.put("acting_as", device.actingAs());
+        return shown;
+      }).toList();
+    }
+
+    @GetMapping("/end")
+    Object end(Principal user, String handle, String reason) {
+      return Map.of("ended", sessions.getObject().endDevice(user.getName(), handle, reason));
+    }
+
+    @GetMapping("/end-others")
+    Object endOthers(Principal user, String reason) {
+      return Map.of("ended", sessions.getObject().endOtherDevices(user.getName(), reason));
+    }
+
+    @GetMapping("/end-all")
+    Object endAll(Principal user, String reason) {
+      return Map.of("ended", sessions.getObject().endAllDevices(user.getName(), reason));
+    }
+
+    @GetMapping("/why")
+    Object why(HttpServletRequest request) {
+      Map<String, Object> why = new HashMap<>(Collections.singletonMap("reason", null));
+      sessions.getObject().whyEnded(request.getRequestedSessionId()).ifPresent(ended -> {
+        why.put("reason", ended.reason());
+        why.computeIfAbsent("detail", name -> ended.detail());
+      });
+      return why;
+    }
+
+    @GetMapping("/ends")
+    Object ends(HttpServletRequest request) {
+      OptionalLong seconds = sessions.getObject().endsIn(request.getRequestedSessionId());
+      return Collections.singletonMap("seconds", seconds.isPresent() ? seconds.getAsLong() : null);
+    }
+  }
+
+  /** Answers polls in the ways that extend no session in Spring's repositories. */
+  @Bean
+  FilterRegistrationBean<Filter> polls(
+      ObjectProvider<SessionRepository<? extends Session>> sessions) {
+    var polls = new FilterRegistrationBean<Filter>((plain, response, chain) -> {
+      var request = (HttpServletRequest) plain;
+      Object cart;
+      if (request.getRequestURI().equals("/poll-by-id")) {
+        cart = sessions.getObject().findById(request.getRequestedSessionId()).getAttribute("cart");
+      } else {
+        cart = request.getSession().getAttribute("cart");
+        request.removeAttribute(SessionRepository.class.getName() + ".CURRENT_SESSION");
+      }
+      response.getWriter().print("{\"cart\": \"" + cart + "\"}");
+    });
+    polls.addUrlPatterns("/poll-by-id", "/poll-without-save");
+    polls.setOrder(SessionRepositoryFilter.DEFAULT_ORDER + 1);
+    return polls;
+  }
+
+  @RestController
+  static class Flashes {
+    @GetMapping("/flash")
+    ModelAndView flash(RedirectAttributes next) {
+      next.addFlashAttribute("note", "saved");
+      return new ModelAndView("redirect:/note");
+    }
+
+    @GetMapping("/note")
+    Object note(@ModelAttribute("note") String note) {
+      return Map.of("note", note);
+    }
+  }
+}
