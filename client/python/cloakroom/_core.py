@@ -5,7 +5,8 @@ Each operation returns a Plan: a generator of commands that a blocking or asynci
 Once the generator finishes, the change is stored on the server.
 
 This file has saves, renewals and logouts. The base classes have the rest: Reader opens the session,
-Login logs in, Issuer issues tokens and handles lost replies, and Record writes the data.
+Login logs in, Impersonation changes whom the application sees, Issuer issues tokens and handles
+lost replies, and Record writes the data.
 """
 
 import contextlib
@@ -18,18 +19,17 @@ from ._compat.detection import SINCE_0_4
 from ._context import Context
 from ._errors import NoSession, Replaced, VersionConflict, invariant
 from ._format import REPLACED, digest
+from ._impersonation import Impersonation
 from ._lifetimes import LONGEST_S, Lifetime, limits
-from ._login import Login
 from ._migration import TakeOver
 from ._reader import Reader
 from ._record import Record
 from ._redis_py import CLIENT_ERRORS
 from ._request_cookie import CookieUse
-from ._send import send
 from ._socket_access import SocketAccess
 from ._state import ANONYMOUS, ENDED, LOGGED_IN, SUPERSEDED, Snapshot
 from ._store import Store
-from ._wire import Plan
+from ._wire import Plan, paired
 
 GRACE_MS = 60_000
 _DIGESTS_MAX = 8  # How many renewed tokens the field REPLACED lists.
@@ -40,10 +40,11 @@ class SaveKind(enum.Enum):
     MERGE = "merge"  # The user is the same, and the changed keys are written.
     CREATE = "create"  # The request has no session, and starts an anonymous one.
     LOGIN = "login"  # The data names a new user.
+    SWITCH = "switch"  # The data begins or ends an impersonation.
     LOGOUT = "logout"  # The data no longer names its user.
 
 
-class RequestSession(Reader, Login):
+class RequestSession(Reader, Impersonation):
     """One request's session. The framework must send `new_cookie`, if set, even with an error
     response."""
 
@@ -62,6 +63,7 @@ class RequestSession(Reader, Login):
     def drop(self) -> None:
         """Detaches from a session that has ended."""
         self.detach(ENDED)
+        self.count_as_activity()
         self.deletes_device_cookie |= self.has_ended
         self._end_guest()
 
@@ -88,7 +90,7 @@ class RequestSession(Reader, Login):
                        libraries modify a value whenever they read it
         """
         new = self._snapshot(data)
-        kind = self._classify_save(new, force)
+        kind = self._classify_save(data, new, force)
         if kind is SaveKind.UNCHANGED:
             return
         if kind is SaveKind.MERGE:
@@ -98,10 +100,14 @@ class RequestSession(Reader, Login):
             yield from self._start_anonymous_session(new)
         elif kind is SaveKind.LOGIN:
             yield from self.login(new.user_in_data, data)
+        elif kind is SaveKind.SWITCH:
+            yield from self.switch_user(data)
         else:
             yield from self.log_out(keep=data)
 
-    def _classify_save(self, new: Snapshot, force: bool) -> SaveKind:
+    def _classify_save(self, data: Data, new: Snapshot, force: bool) -> SaveKind:
+        if self.names_switch(data):
+            return SaveKind.SWITCH
         if new.user_in_data != self._saved.user_in_data:
             return SaveKind.LOGIN if new.user_in_data else SaveKind.LOGOUT
         if self.token is None:
@@ -135,9 +141,14 @@ class RequestSession(Reader, Login):
 
     def reauth(self, data: Data, *, may_revive: bool = False) -> Plan[None]:
         """Logs the session's user in again. An anonymous session only gets a new token. Raises
-        NoSession if there is no session, or if its login has ended, unless `may_revive`."""
+        NoSession if there is no session, or if its login has ended, unless `may_revive`.
+
+        An impersonator's session also only gets a new token, because the password was not his."""
         self.require_cookie()
         user = self.store.user_of(data)
+        if self.names_switch(data) or (self.acting_as and user == self.acting_as):
+            yield from self.renew(data, has_grace=False)
+            return
         if not user and not self._saved.user_in_data:
             user = self.user  # The data has never named the user, whom only the server knows.
         if user:
@@ -153,14 +164,16 @@ class RequestSession(Reader, Login):
 
         has_login_in_data  the data holds a login, even if the session is anonymous on the server
         """
-        if self.names_new_user(data):
-            yield from self.login(self.store.user_of(data), data)
+        if self.names_new_user(data) or self.names_switch(data):
+            yield from self.change_user(data)
             return
         new = self._snapshot(data)
         has_removed_user = new.user_in_data != self._saved.user_in_data
         if self.token and has_removed_user:
             self.require_cookie()
             yield from self.log_out()
+            self.store.copy_impersonator({}, data)
+            new = self._snapshot(data)
         if self.token is None:
             yield from self._start_anonymous_session(new)
             return
@@ -201,6 +214,7 @@ class RequestSession(Reader, Login):
         """Ends the session. If `keep` is given, the session instead becomes anonymous with `keep`
         as its data, and NoSession is raised if it no longer exists."""
         self.require_store()
+        self.count_as_activity()
         yield from self._end_unopened_sessions()
         self.guest_cookie = None
         if keep is None or self.is_guest:
@@ -210,6 +224,7 @@ class RequestSession(Reader, Login):
                 yield from self.destroy(token)
             self.drop()
         elif self.token and self.user:
+            self.store.copy_impersonator({}, keep)
             yield from self._remove_user(self.token, self._snapshot(keep))
 
     def undo_login(self, keep: Data | None) -> Plan[None]:
@@ -238,7 +253,8 @@ class RequestSession(Reader, Login):
         invariant(self.state is not ANONYMOUS, "An anonymous session has no user to remove")
         self._delete_from_old_store(token)
         self.updated_keys = frozenset()  # Write all changes: an updated key may name the user.
-        args = limits(new.lifetime, LONGEST_S) + self._changes(new, {})
+        meta = self._emptied_login_meta()
+        args = limits(new.lifetime, LONGEST_S) + paired("META", meta) + self._changes(new, {})
         try:
             version = yield from self._on_keeping_updates("SET", "LOGOUT", *args)
         except VersionConflict as logged_out:
@@ -249,6 +265,7 @@ class RequestSession(Reader, Login):
             # is the only command that still accepts such a token.
             yield from self.destroy(token)
             raise
+        self._record_meta(meta)
         self.deletes_device_cookie = True
         self.handle = ""
         self.seen_version = version
@@ -281,25 +298,20 @@ class RequestSession(Reader, Login):
         if was_live and self._cookie_use is not CookieUse.NONE:
             self._cookie_use = CookieUse.ENDED
 
-    def end_other_devices(self) -> Plan[int]:
+    def end_other_devices(self, reason: str) -> Plan[int]:
         """Spares this session by its handle, because another request may have replaced its token.
         Returns how many sessions have ended."""
         assert self.token is not None
-        by_token = self._revoke_all_but_token(self.token)
+        by_token = self._revoke_all_but_token(self.token, reason)
         yield from self.fetch_handle()
         if not self.handle:
             return (yield from by_token)
         self._spared_handle = self.handle
-        by_handle = self._revoke_all("EXCEPTHANDLE", self.handle)
+        by_handle = self.store.revoke(self.user, reason, "ALL", "EXCEPTHANDLE", self.handle)
         return (yield from self.store.server.run(SINCE_0_4, by_handle, fallback=by_token))
 
-    def _revoke_all_but_token(self, token: str) -> Plan[int]:
+    def _revoke_all_but_token(self, token: str, reason: str) -> Plan[int]:
         if self.socket_access:
             # A socket's token may be long gone, and would spare nothing. This read then raises.
             yield from self._read("NODATA", "NOTOUCH")
-        return (yield from self._revoke_all("EXCEPT", token))
-
-    def _revoke_all(self, *exception: str) -> Plan[int]:
-        count = yield from send("SESSION.REVOKE", self.store.namespace, self.user, "ALL",
-                                *exception, resend=False)
-        return int(count)
+        return (yield from self.store.revoke(self.user, reason, "ALL", "EXCEPT", token))

@@ -1,17 +1,20 @@
-"""The methods that list and end a user's devices, for a framework's session object."""
+"""The methods that list and end a user's devices, for a framework's session object. During an
+impersonation they act on the customer's devices, of which this session is none."""
 
 import dataclasses
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from . import _clock
+from ._activity import PASSIVE
 from ._binding import DeviceCheck
 from ._calls import AsyncCloakroom, Cloakroom, SessionPlans
 from ._checker import Audit
 from ._codec import Data
 from ._core import RequestSession
 from ._errors import NoSession
+from ._history import ALL_ENDED, OTHERS_ENDED, reason_or
 from ._replies import Device, Ended
-from ._send import send
 from ._updates import Update, register_session
 from ._wire import Blocks, Plan, T, call
 
@@ -23,10 +26,13 @@ def device_meta(environ: Mapping[str, Any]) -> dict[str, str]:
 
 def _sockets_user(core: RequestSession) -> Plan[str]:
     """Returns the user of a socket whose token is no longer valid, if still logged in, or ""."""
-    if not core.socket_access:
+    access = core.socket_access
+    if not access:
         return ""
-    is_logged_in = yield from core.socket_access.is_logged_in()
-    return core.socket_access.user if is_logged_in else ""
+    is_logged_in = yield from access.is_logged_in()
+    if is_logged_in and access.acting_as:
+        raise NoSession("NOSESSION the socket's impersonation has ended")
+    return access.user if is_logged_in else ""
 
 
 class DeviceCalls:
@@ -47,6 +53,12 @@ class DeviceCalls:
     def is_bearer(self) -> bool:
         """Whether the id travels in headers. No other site can make a browser send this request."""
         return self._core.bearer is not None
+
+    @property
+    def impersonator(self) -> str | None:
+        """The employee who acts as the session's user, if any."""
+        core = self._opened()
+        return core.user if core.acting_as else None
 
     @property
     def _plans(self) -> SessionPlans:
@@ -72,6 +84,9 @@ class DeviceCalls:
         finally:
             self._core.context.restart(user)
 
+    def _end_all_of(self, user: str, reason: str) -> Plan[int]:
+        return self._revoke(user, self._core.store.revoke(user, reason, "ALL"))
+
     def _audit(self) -> Audit | None:
         """Returns the framework's extra check for watched sessions, if any."""
         return None
@@ -87,6 +102,26 @@ class DeviceCalls:
     def _drop(self) -> None:
         """Empties the request's session, which has ended."""
         raise NotImplementedError
+
+    def _core_for_asking(self) -> RequestSession:
+        """Returns the session without extending it on that account."""
+        return self._opened()
+
+    def _cookie_end(self) -> int | None:
+        """When the browser drops its cookie, in Unix seconds, if the store has recorded that."""
+        return None
+
+    @call
+    def ends_in(self) -> Plan[int | None]:
+        """Returns the seconds until the session ends, or None without one. Does not extend it."""
+        core = self._core_for_asking()
+        left_s = yield from core.seconds_left()
+        if left_s is None:
+            return None
+        cookie_end = self._cookie_end()
+        if cookie_end and core.activity is PASSIVE and not self.is_bearer:
+            left_s = min(left_s, cookie_end - _clock.now())
+        return max(round(left_s), 0)
 
     @call
     def begin_login(self) -> Plan[None]:
@@ -108,44 +143,50 @@ class DeviceCalls:
         core = yield from self._with_handle()
         if not core.user:
             return []
-        devices = yield from self._plans.devices(core.user)
+        devices = yield from self._plans.devices(core.shown_user)
         return [dataclasses.replace(each, current=each.handle == core.handle) for each in devices]
 
     @call
-    def end_device(self, handle: str) -> Plan[bool]:
-        """Logs out the user's device with this handle, and returns whether it was logged in."""
+    def end_device(self, handle: str, *, reason: str | None = None) -> Plan[bool]:
+        """Logs out the user's device with this handle, and returns whether it was logged in. The
+        history and the audit log show `reason`."""
         core = yield from self._with_handle()
         core.require_store()
         if not core.user:
             return False
-        has_ended = yield from self._plans.end_device(core.user, handle)
+        has_ended = yield from self._plans.end_device(core.shown_user, handle, reason=reason)
         if has_ended and handle == core.handle:
             core.has_ended = True
             self._drop()
         return has_ended
 
     @call
-    def end_other_devices(self) -> Plan[int]:
+    def end_other_devices(self, *, reason: str | None = None) -> Plan[int]:
         """Logs out all devices but this one, and returns how many."""
+        reason = reason_or(OTHERS_ENDED, reason)
         core = yield from self._with_login_stored()
         core.require_store()
         if not core.user:
             return 0
-        return (yield from self._revoke(core.user, core.end_other_devices()))
+        if core.acting_as:
+            return (yield from self._end_all_of(core.acting_as, reason))
+        return (yield from self._revoke(core.user, core.end_other_devices(reason)))
 
     @call
-    def end_all_devices(self) -> Plan[int]:
+    def end_all_devices(self, *, reason: str | None = None) -> Plan[int]:
         """Ends all of the user's sessions, including this one, and returns their number."""
+        reason = reason_or(ALL_ENDED, reason)
         core = yield from self._with_login_stored()
         core.require_store()
+        if core.acting_as:
+            return (yield from self._end_all_of(core.acting_as, reason))
         user = core.user
         if not user:
             user = yield from _sockets_user(core)
         if not user:
             return 0
         yield from core.prepare_for_revocation()
-        count = yield from self._revoke(
-            user, send("SESSION.REVOKE", self._client.namespace, user, "ALL", resend=False))
+        count = yield from self._end_all_of(user, reason)
         core.has_ended = True
         self._drop()
         return count
@@ -162,7 +203,7 @@ class DeviceCalls:
                 raise NoSession("NOSESSION the socket's id no longer reaches the session")
             return 0
         register_session(self)  # Register the session, since another thread may have opened it.
-        update = Update(self._client, self._plans.devices, self._client._rules, core.user,
+        update = Update(self._client, self._plans.devices, self._client._rules, core.shown_user,
                         set or {}, remove)
         return (yield from update.run())
 
@@ -172,7 +213,7 @@ class DeviceCalls:
         core = yield from self._with_login_stored()
         if not core.user:
             return []
-        return (yield from self._plans.ended_devices(core.user))
+        return (yield from self._plans.ended_devices(core.shown_user))
 
     @call
     def why_ended(self) -> Plan[Ended | None]:

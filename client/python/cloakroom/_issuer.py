@@ -16,6 +16,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from . import _login_marker
+from ._activity import PASSIVE
 from ._bearer import NO_ID, FindHeader
 from ._codec import Fields
 from ._context import Context
@@ -103,7 +104,8 @@ class Issuer(Record, DeviceState):
     def settle_cookie(self) -> Plan[None]:
         """Makes the response replace a cookie that has two ids by the valid one. If another request
         has replaced that id meanwhile, the browser may have a newer cookie, which must stay."""
-        if not self.token or self.token != self._browsers_token or not self.can_send_cookie:
+        may_send_cookie = self.can_send_cookie and self.activity is not PASSIVE
+        if not self.token or self.token != self._browsers_token or not may_send_cookie:
             return
         with contextlib.suppress(Replaced, *CLIENT_ERRORS):
             found = yield from self._peek_if_current(self.token, self.user)
@@ -210,11 +212,16 @@ class Issuer(Record, DeviceState):
                         also_remove: Iterable[str] = ()) -> Command:
         """Prepares the SESSION.ROTATE that saves the session under `token`."""
         assert self.token is not None
+        rotate = self._repeatable_rotation(token, new, private, *args, also_remove=also_remove)
+        return functools.partial(self.store.rotate_once, self.token, rotate)
+
+    def _repeatable_rotation(self, token: str, new: Snapshot, private: Fields, *args: Arg,
+                             also_remove: Iterable[str]) -> Command:
+        """Like `_rotate_command`, but succeeds if another request has issued `token` first."""
         if self._has_newest_field:
             private = private | {NEWEST: tag(token)}
         changes = self._changes(new, private, also_remove)
-        rotate = functools.partial(self._send_write, "ROTATE", "TO", token, *args, *changes)
-        return functools.partial(self.store.rotate_once, self.token, rotate)
+        return functools.partial(self._send_write, "ROTATE", "TO", token, *args, *changes)
 
     def _rotate(self, token: str, user: str, new: Snapshot, rotation: Plan[Any]) -> Plan[None]:
         """Runs a command from `_rotate_command`, and continues under `token`."""

@@ -13,6 +13,7 @@ lost. _request_cookie.py explains duplicate logins and placeholders.
 import contextlib
 import functools
 import time
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from . import _login_marker
@@ -20,12 +21,13 @@ from ._codec import Data
 from ._errors import (Exists, NoSession, Quota, Replaced, Revoked, SessionLimit, UserMismatch,
                       VersionConflict, WrongDevice, invariant, log)
 from ._format import LIFETIME
+from ._history import REPLACED_BY_LOGIN
 from ._issuer import Issuer
 from ._lifetimes import SLACK_S, limits, time_left
 from ._presented import presented_tokens
 from ._previous import PreviousSession
 from ._redis_py import NO_PERMISSION
-from ._replies import device, named, page, text
+from ._replies import USER_LABEL, device, named, page, text
 from ._request_cookie import CookieUse, RequestCookie
 from ._send import Command, send
 from ._state import SUPERSEDED, Snapshot
@@ -49,8 +51,10 @@ class Login(Issuer):
     """The part of a request's session that logs in and starts sessions."""
 
     auth_at: int | None = None  # When the credentials for the next login were fetched.
+    label: str | None = None  # The next login's label, or None to let the store find it.
     # A session that this request has ended or left. A later login may copy its data.
     _left_session: PreviousSession | None = None
+    _label_meta: Mapping[str, str] = {}  # The label of the login that is being stored, if any.
     _is_login_automatic = False
     _has_joined_duplicate = False
     _spared_handle: str | None = None  # The device that this request has spared in a revocation.
@@ -75,7 +79,9 @@ class Login(Issuer):
         is_reauth  the request relies on its session's login, so it must not undo a logout
         """
         invariant(user != "", "A login has a user")
+        self.store.copy_impersonator({}, data)
         new = self._snapshot(data)
+        self._label_meta = self._take_label(data)
         try:
             yield from self._log_in(user, new, is_reauth)
         except SessionLimit:
@@ -95,15 +101,33 @@ class Login(Issuer):
         an ordinary login if the token is no longer the current one."""
         assert self.token is not None
         invariant(self.user != "", "Only a user's session can keep its token at a login")
+        self.store.copy_impersonator({}, data)
+        label_meta = self._take_label(data)
+        meta = self._meta_for_own_session(label_meta)
         with contextlib.suppress(NoSession, Revoked, UserMismatch, VersionConflict):
             if self._replaced_digests:
                 yield from self._end_grace_period(self.token)
-            yield from self._merge(self._snapshot(data), meta=self.meta)
+            yield from self._merge(self._snapshot(data), meta={**self.meta, **meta})
+            self._record_meta(meta)
             if self.state is not SUPERSEDED:
                 self.has_logged_in = True
                 yield from self._fit_lifetime()
                 return
+        self.label = label_meta.get(USER_LABEL, "")
         yield from self.login(self.user, data)
+
+    def _take_label(self, data: Data) -> dict[str, str]:
+        label = self.store.label(data) if self.label is None else self.label
+        self.label = None
+        return {USER_LABEL: label} if label else {}
+
+    def _meta_for_own_session(self, label_meta: Mapping[str, str]) -> dict[str, str]:
+        """A login ends any impersonation. A user who logs in again keeps her label, unless she has
+        a new one."""
+        meta = self._emptied_login_meta()
+        if self.user:
+            meta.pop(USER_LABEL, None)
+        return {**meta, **label_meta}
 
     def require_login(self) -> Plan[None]:
         """Raises NoSession unless the request's device is still logged in, under any token."""
@@ -128,6 +152,7 @@ class Login(Issuer):
         if reply and text(named(reply)["user"]) != user:
             return False
         yield from self.destroy(token)
+        yield from self.store.explain(token, REPLACED_BY_LOGIN)
         return True
 
     def _end_grace_period(self, token: str) -> Plan[None]:
@@ -224,7 +249,8 @@ class Login(Issuer):
     def _rotate_session(self, user: str, new: Snapshot) -> Plan[None]:
         """Logs the current session in, under a new token."""
         invariant(self._can_rotate_to(user), "A session never passes from one user to another")
-        args = ["USER", user, *self._timeouts_and_meta(user, new.lifetime)]
+        meta = self._meta_for_own_session(self._label_meta)
+        args = ["USER", user, *self._timeouts_and_meta(user, new.lifetime, meta)]
         if self.user and self._saved.lifetime and new.lifetime is None:
             # Restore the policy's idle timeout, or the previous login's would still apply.
             policy = yield from send("SESSION.POLICY", self.store.namespace)
@@ -243,6 +269,7 @@ class Login(Issuer):
         else:
             rotation = self._unless_revoked(user, rotate)
         yield from self._rotate(token, user, new, rotation)
+        self._record_meta(meta)
         self.has_logged_in = True
         yield from self._apply_concurrent_changes(self._left_session)
         yield from self._fit_lifetime()
@@ -292,6 +319,7 @@ class Login(Issuer):
         merge = self.store.keeping_updates(seen_version, self.store.on, "SET", duplicate.token,
                                            *args)
         version = yield from self._issue(duplicate.token, user, merge)
+        self._record_meta(self._label_meta)
         self.handle = duplicate.handle
         self.seen_version = seen_version
         self.has_logged_in = True
@@ -353,7 +381,7 @@ class Login(Issuer):
         yield from self._enter_new_session(token, user, new, reply, version, previous)
 
     def _new_session_args(self, user: str, new: Snapshot, version: int) -> list[Arg]:
-        options = self._timeouts_and_meta(user, new.lifetime)
+        options = self._timeouts_and_meta(user, new.lifetime, self._label_meta if user else {})
         return options + paired("FIELDS", new.fields | self._expiry_field(new.lifetime, version))
 
     def _enter_new_session(self, token: str, user: str, new: Snapshot, reply: Any, version: int,
@@ -361,6 +389,7 @@ class Login(Issuer):
         """Switches from the previous session to the one that has just been stored."""
         issued = named(reply or ())
         self.detach(self.state)
+        self._record_meta(self._label_meta if user else {})
         self.handle = text(issued.get("handle", b""))
         self.seen_version = version
         self._version = version - 1  # As before the write, which `_record_write` expects.
@@ -412,9 +441,11 @@ class Login(Issuer):
         if previous is None:
             return
         self._delete_from_old_store(previous.token)
-        yield from self._destroy_own(previous.token)
+        has_ended = yield from self._destroy_own(previous.token)
+        if has_ended and previous.user:
+            yield from self.store.explain(previous.token, REPLACED_BY_LOGIN)
         if previous.handle == self._spared_handle:
             # This request has logged out all devices but the previous one. A thief may have renewed
             # that session's token beyond the reach of DESTROY, so end it by its handle too.
-            yield from send("SESSION.REVOKE", self.store.namespace, previous.user,
-                            "HANDLE", 1, previous.handle)
+            yield from self.store.revoke(previous.user, REPLACED_BY_LOGIN,
+                                         "HANDLE", 1, previous.handle, resend=True)

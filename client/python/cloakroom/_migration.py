@@ -13,7 +13,7 @@ from ._errors import (Blocked, NoSession, Quota, Revoked, SessionLimit, TooBig, 
                       warn)
 from ._lifetimes import time_left, timeout
 from ._record import Record
-from ._replies import Stored, named, stored
+from ._replies import ACTING_AS, USER_LABEL, Stored, named, stored
 from ._send import send
 from ._state import Snapshot
 from ._wire import Arg, Plan, option, paired
@@ -69,6 +69,7 @@ class Migration(Record):
         self.meta = request.meta
         self._take_over = take_over
         self._cookie = token
+        self._login_meta: dict[str, str] = {}
 
     def run(self, checks: Sequence[Arg]) -> Plan[Stored | None]:
         """Migrates the session, unless another request has, and returns it."""
@@ -102,7 +103,7 @@ class Migration(Record):
             data = self._take_over.old.read(self._cookie)
             if data is None:
                 return None
-            user = self.store.user_of(data)
+            user = self._owner_of(data)
             lifetime = self._lifetime_of(data)
             fields = self._expiry_field(lifetime, 1) | self.store.codec.portable(data)
             # Fail early on field names that cannot be encoded.
@@ -115,6 +116,21 @@ class Migration(Record):
         log().warning("An old session cannot migrate: %s", fault)
         return None
 
+    def _owner_of(self, data: Data) -> str:
+        """Returns whose device the session will be, and prepares the meta of that login."""
+        store = self.store
+        user = store.user_of(data)
+        # A plugin knows a user by the framework's id, which a function `user` may have translated.
+        own_key = [store.impersonator] if store.impersonator else []
+        keys = store.impersonator_keys if isinstance(store.user, str) else own_key
+        employee = store.impersonator_of(data, keys)
+        if user and employee not in ("", user):
+            self._login_meta = {ACTING_AS: user}
+            return employee
+        if user and (label := store.label(data)):
+            self._login_meta = {USER_LABEL: label}
+        return user
+
     def _put(self, found: Snapshot) -> Plan[None]:
         self.token = self._cookie
         self.user = found.user_in_data
@@ -123,7 +139,7 @@ class Migration(Record):
         since_ms = round(self._take_over.since.timestamp() * 1000) if self.user else None
         yield from send("SESSION.PUT", self.store.namespace, self.token, self.user, "NX",
                         *option("AUTHAT", since_ms),
-                        *self._timeouts_and_meta(self.user, found.lifetime),
+                        *self._timeouts_and_meta(self.user, found.lifetime, self._login_meta),
                         *paired("FIELDS", found.fields))
         yield from self._mark_or_delete_old(found)
         yield from self._fit_lifetime()

@@ -1,22 +1,26 @@
 """Opens the session of a cookie: checks the device, reads the session, and rejects it if its token
-is superseded or it has expired."""
+is superseded or it has expired. Also extends the session, and tells when it ends."""
 
 import contextlib
 import functools
+import time
 from collections.abc import Sequence
 from datetime import datetime
 
 from . import _clock
+from ._activity import ORDINARY, PASSIVE, UNDECIDED, Activity
 from ._codec import Data, fingerprints
+from ._compat.detection import SINCE_0_7
 from ._compat.workers import was_saved_without_expiry
 from ._device_state import NO_DEVICE
-from ._errors import NoSession, Replaced, VersionConflict, WrongDevice
+from ._errors import NoSession, Replaced, VersionConflict, WrongDevice, warn
 from ._format import NEWEST, REPLACED, is_superseded
 from ._issuer import Issuer
 from ._lifetimes import Lifetime, end_of, time_left, timeout
 from ._migration import Migration
 from ._presented import presented_tokens
-from ._replies import VALID_UNTIL, Stored
+from ._redis_py import CLIENT_ERRORS
+from ._replies import ACTING_AS, USER_LABEL, VALID_UNTIL, Stored, named, text
 from ._request_cookie import CookieUse
 from ._socket_access import SocketAccess
 from ._state import ANONYMOUS, LOGGED_IN, NEW, Snapshot, ids_in
@@ -26,7 +30,7 @@ from ._wire import Arg, Plan
 class Reader(Issuer):
     """The part of a request's session that opens it."""
 
-    def open(self, cookie: str, *, touch: bool = True) -> Plan[Data]:
+    def open(self, cookie: str) -> Plan[Data]:
         """Reads the cookie's session, or else the guest session. Without one, `token` is None."""
         self._raise_if_refresh_pending()
         presented = presented_tokens(self.store.namespace)
@@ -35,7 +39,7 @@ class Reader(Issuer):
             if presented and not checks and not self._has_opened(token):
                 # The application has passed a token of its own choice, which a thief may have sent.
                 checks = yield from presented.checks(token)
-            stored = yield from self._fetch(cookie, token, checks, touch)
+            stored = yield from self._fetch(cookie, token, checks)
             if stored is None:
                 continue
             data = yield from self._accept(token, stored)
@@ -45,7 +49,45 @@ class Reader(Issuer):
             if presented and (checks or self.read_options):
                 presented.admitted[token] = self.user
             return data
-        return (yield from self._open_guest_session(touch))
+        return (yield from self._open_guest_session())
+
+    def decide(self, activity: Activity) -> None:
+        """Settles whether an undecided request is passive. If not, `extend` must follow."""
+        if self.activity is UNDECIDED:
+            self.activity = activity
+            if activity is PASSIVE:
+                self.due_within_s = None
+
+    def extend(self) -> Plan[None]:
+        """Sends the extension that an undecided read has left out, if one is due. It may run beside
+        the request, in a timer."""
+        token = self.token
+        if token is None or self.due_within_s is None:
+            return
+        self.due_within_s = None
+        try:  # Unlike SESSION.TOUCH, a read needs no further permission, and works on a full disk.
+            with contextlib.suppress(NoSession):
+                yield from self.store.without_reuse("FOLLOW", "GET", token, "NODATA", resend=False)
+        except CLIENT_ERRORS as error:
+            warn("A session cannot be extended", error)
+
+    def seconds_left(self) -> Plan[float | None]:
+        """Returns the time until the session ends, or None if it has ended."""
+        if self.token is None:
+            return None
+        if self.activity is ORDINARY:
+            yield from self.extend()
+        get = functools.partial(self.store.without_reuse, "FOLLOW", "GET", self.token, "NODATA",
+                                "NOTOUCH", resend=False)
+        try:
+            reply = yield from self.store.server.run(SINCE_0_7, get("WITHTTL"), fallback=get())
+        except NoSession:
+            return None
+        if not reply:
+            return None
+        found = named(reply)
+        left_s: float = found.get("ttl", found["deadline"] - time.time() * 1000) / 1000
+        return left_s if self.valid_until is None else min(left_s, self.valid_until - _clock.now())
 
     def _device_checks(self, token: str) -> Sequence[Arg]:
         """Returns the options of SESSION.GET that describe the request's device."""
@@ -61,8 +103,7 @@ class Reader(Issuer):
     def _is_sockets_token(self, token: str) -> bool:
         return self.socket_access is not None and token == self.socket_access.token
 
-    def _fetch(self, cookie: str, token: str, checks: Sequence[Arg],
-               touch: bool) -> Plan[Stored | None]:
+    def _fetch(self, cookie: str, token: str, checks: Sequence[Arg]) -> Plan[Stored | None]:
         """Reads the session of one of the cookie's ids, and detaches from any earlier session."""
         stored = None
         stale_token = None
@@ -70,7 +111,7 @@ class Reader(Issuer):
             if self.socket_access:
                 stored = yield from self.socket_access.read(token, *checks)
             else:
-                stored = yield from self.store.read(token, checks, touch)
+                stored = yield from self.store.read(token, checks, self.activity)
             if stored is None:
                 stored = yield from self._migrate(token, checks)
         except Replaced:
@@ -99,7 +140,7 @@ class Reader(Issuer):
     def _accept(self, token: str, stored: Stored) -> Plan[Data | None]:
         """Makes a stored session the request's own, and returns its data. Returns None if the token
         must not open it."""
-        user, version, handle, fields = stored
+        user, version, handle, fields, meta, due_within_s = stored
         if self.is_guest and user:
             return None  # A guest cookie must never open a logged-in session.
         # The rule "a renewal hides new data". Only a socket that is already open may go on.
@@ -109,7 +150,8 @@ class Reader(Issuer):
         replaced_digests = fields.get(REPLACED, b"").split()
         has_newest_field = NEWEST in fields
         self.store.hide_private(fields)
-        data = self.store.data(fields, user)
+        acting_as = self._acting_as(stored) if meta.get(ACTING_AS) else ""
+        data = self.store.data(fields, acting_as or user)
         end, written_version = data.pop(VALID_UNTIL, (0, None))
         lifetime = self._lifetime_of(data)
         if self._reads_prolong:
@@ -125,6 +167,10 @@ class Reader(Issuer):
         self.state = LOGGED_IN if user else ANONYMOUS
         self.token = token
         self.user = user
+        self.acting_as = acting_as
+        if ACTING_AS in meta or USER_LABEL in meta:
+            self._login_meta_names = frozenset(filter(meta.get, (ACTING_AS, USER_LABEL)))
+        self.due_within_s = due_within_s
         self.handle = handle
         self.valid_until = end
         self.seen_version = version
@@ -134,6 +180,12 @@ class Reader(Issuer):
         self._saved = Snapshot(fields, fingerprints(self.store.storable(data)),
                                self.store.user_of(data), lifetime)
         return data
+
+    def _acting_as(self, stored: Stored) -> str:
+        """A worker of 0.6.0 leaves the meta as it is when it logs the employee out, or in again."""
+        if not stored.user or self.store.stored_user(stored.fields) == stored.user:
+            return ""
+        return text(stored.meta[ACTING_AS])
 
     def _record_superseded(self, token: str) -> None:
         self._stale_token = token
@@ -148,13 +200,12 @@ class Reader(Issuer):
         SESSION.UPDATE, which must not extend a session, the written time still applies. That
         command never changes anonymous sessions.
         """
-        user, _, _, fields = stored
-        if written_version is None or not user or isinstance(lifetime, datetime):
+        if written_version is None or not stored.user or isinstance(lifetime, datetime):
             return end_of(lifetime)
         if written_end <= _clock.now() and isinstance(written_version, float):
             get = functools.partial((self.socket_access or self.store).on, "GET", token)
             was_saved = yield from was_saved_without_expiry(
-                get, self.store.namespace, fields[VALID_UNTIL], timeout(lifetime))
+                get, self.store.namespace, stored.fields[VALID_UNTIL], timeout(lifetime))
             if was_saved:
                 return end_of(lifetime)
         return min(written_end, end_of(lifetime))
@@ -168,6 +219,7 @@ class Reader(Issuer):
     def _record_opened(self, cookie: str, token: str) -> None:
         if self.socket_access:
             self.socket_access.token = token
+            self.socket_access.acting_as = self.acting_as
         elif not self.can_send_cookie:
             self.socket_access = SocketAccess(self.store, token)
         if token != cookie:
@@ -181,7 +233,7 @@ class Reader(Issuer):
             self._has_read_cookie_session = True
             self._anonymous_cookie_id = None if self.user else token
 
-    def _open_guest_session(self, touch: bool) -> Plan[Data]:
+    def _open_guest_session(self) -> Plan[Data]:
         """The cookie has opened no session. Turns to the guest cookie, if the request is to use
         one."""
         self._raise_if_refresh_pending()
@@ -194,4 +246,4 @@ class Reader(Issuer):
         self.is_guest = True
         if not self.guest_cookie:
             return {}
-        return (yield from self.open(self.guest_cookie, touch=touch))
+        return (yield from self.open(self.guest_cookie))

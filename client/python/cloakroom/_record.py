@@ -6,13 +6,14 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
+from ._activity import ORDINARY
 from ._codec import INTEGER, Data, Fields
 from ._compat.workers import EXTRA_IDLE_S
 from ._errors import NoSession, Replaced, VersionConflict
 from ._format import RENEWAL_FIELDS, is_superseded
 from ._lifetimes import LONGEST_S, Lifetime, end_of, fit_lifetime, limits, timeout
 from ._previous import read_latest
-from ._replies import VALID_UNTIL, named, text
+from ._replies import ACTING_AS, USER_LABEL, VALID_UNTIL, named, text
 from ._socket_access import SocketAccess
 from ._state import LOGGED_IN, NEW, SUPERSEDED, Snapshot, State
 from ._store import Store
@@ -30,6 +31,8 @@ class Record:
     reads_prolong  whether reading extends the session. If False, only writing does, and each write
                    stores the expiry time in the field VALID_UNTIL
     """
+
+    activity = ORDINARY  # The framework may change it before `open`, and then with `decide`.
 
     def __init__(self, store: Store, lifetime: Callable[[Data], Lifetime],
                  reads_prolong: bool) -> None:
@@ -49,6 +52,10 @@ class Record:
         self.state = state
         self.token: str | None = None  # The current id.
         self.user = ""  # The session's user according to the server.
+        self.acting_as = ""  # Whom that user impersonates.
+        self._login_meta_names = _NO_KEYS  # Which of ACTING_AS and USER_LABEL have a value.
+        # The seconds that the session has left, while an undecided request owes it an extension.
+        self.due_within_s: float | None = None
         # The session's public name, as in a list of devices. It opens nothing, and stays the same
         # when the token is replaced. A logout that keeps the session gives it a new handle, so a
         # handle never outlives its login. Empty while it is unknown.
@@ -68,9 +75,19 @@ class Record:
         self._has_newest_field = False  # Whether the session has Node's field NEWEST.
         self._saved = _NOTHING  # The data as this request has last read or written it.
 
+    @property
+    def shown_user(self) -> str:
+        """The user whom the application sees."""
+        return self.acting_as or self.user
+
+    def count_as_activity(self) -> None:
+        """Records a write or logout, after which the request is not passive and owes nothing."""
+        self.activity = ORDINARY
+        self.due_within_s = None
+
     def stored(self) -> Data:
         """Returns the data without this request's unsaved changes."""
-        return self.store.data(self._saved.fields, self.user)
+        return self.store.data(self._saved.fields, self.shown_user)
 
     def lifetime_s(self) -> int:
         return timeout(self._saved.lifetime)
@@ -126,6 +143,7 @@ class Record:
         if self.user and not self._reads_prolong:
             yield from self._merge(self._saved)
         value: int = yield from self._on("INCR", key, by, resend=False)
+        self.count_as_activity()
         known = self._saved.fields.get(key, b"0")
         expected = by + (int(known) if INTEGER.fullmatch(known) else 0)
         if value != expected and not self.socket_access:
@@ -213,6 +231,7 @@ class Record:
     def _record_write(self, token: str, user: str, new: Snapshot, version: int) -> Plan[None]:
         """Updates this object after a successful write, which has given the session `version`."""
         expected_version = self._version + 1
+        self.count_as_activity()
         self.token = token
         self.user = user
         self._version = version
@@ -228,6 +247,13 @@ class Record:
             with contextlib.suppress(VersionConflict):
                 self._version = yield from self._on("SET", "IFVER", version,
                                                     *paired("FIELDS", expiry))
+
+    def _record_meta(self, meta: Mapping[str, str]) -> None:
+        """Updates this object after a write of `meta` that has set or ended any impersonation."""
+        self.acting_as = meta.get(ACTING_AS, "")
+        self._login_meta_names = frozenset(
+            name for name in (ACTING_AS, USER_LABEL)
+            if meta.get(name, name in self._login_meta_names))
 
     def _detect_renewal(self) -> Plan[None]:
         """Another request has written the session. If it has renewed the token, this response must
@@ -280,7 +306,12 @@ class Record:
             lifetime += EXTRA_IDLE_S
         return limits(lifetime, absolute)
 
-    def _timeouts_and_meta(self, user: str, lifetime: Lifetime) -> list[Arg]:
+    def _emptied_login_meta(self) -> dict[str, str]:
+        """Servers before 0.7.0 keep a login's meta after its end, unless it is overwritten."""
+        return dict.fromkeys(sorted(self._login_meta_names), "")
+
+    def _timeouts_and_meta(self, user: str, lifetime: Lifetime,
+                           login_meta: Mapping[str, str]) -> list[Arg]:
         """Builds the options IDLE, ABS and META, for a new session or a login."""
         if isinstance(lifetime, datetime):
             absolute = timeout(lifetime)
@@ -288,7 +319,8 @@ class Record:
             absolute = None  # The policy decides.
         else:
             absolute = LONGEST_S  # The policy's absolute timeout is meant only for logins.
-        return [*self._timeouts(user, lifetime, absolute), *paired("META", self.meta)]
+        meta = {**self.meta, **login_meta}
+        return [*self._timeouts(user, lifetime, absolute), *paired("META", meta)]
 
     # Sending commands for the current token.
 

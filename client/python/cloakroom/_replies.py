@@ -2,16 +2,30 @@
 
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
-from typing import Any, Callable, Generic, Literal, TypeVar, cast
+from typing import Any, Callable, Generic, Literal, NamedTuple, TypeVar, cast
 
 T = TypeVar("T")
 FriendState = Literal["none", "sent", "received", "friends"]
-Stored = tuple[str, int, str, dict[str, bytes]]  # A session's user, version, handle and fields.
 
 # The field that holds a session's expiry time (Unix seconds) and version when reads do not extend
 # the session. The value becomes invalid if a client saves without updating it. Logged-in sessions
 # also keep the expiry time in their metadata, because a socket has no token for reading fields.
 VALID_UNTIL = "_valid_until"
+# The meta that names whom the session's user impersonates, and the meta that has his label. Meta
+# cannot be removed, so an empty value stands for none.
+ACTING_AS, USER_LABEL = "acting_as", "user_label"
+
+
+class Stored(NamedTuple):
+    """A session as a request reads it."""
+
+    user: str
+    version: int
+    handle: str
+    fields: dict[str, bytes]
+    meta: dict[str, bytes]
+    # The seconds that the session has left, if the read has left out an extension that is due.
+    due_within_s: float | None = None
 
 
 @dataclass(frozen=True)
@@ -43,6 +57,7 @@ class Device:
     deadline: datetime
     bound: bool = False  # Whether the session is bound to a key in the device.
     addresses: list[Address] = field(default_factory=list)  # Recent addresses, newest first.
+    acting_as: str | None = None  # Whom the user impersonates on this device.
 
 
 @dataclass(frozen=True)
@@ -57,6 +72,8 @@ class Ended:
     ended: datetime
     bound: bool = False
     addresses: list[Address] = field(default_factory=list)
+    detail: str | None = None  # The reason that the application, the store or an operator gave.
+    acting_as: str | None = None
 
 
 @dataclass(frozen=True)
@@ -107,16 +124,20 @@ def page(reply: Any, read: Callable[[Any], T]) -> Page[T]:
 
 
 def stored(of: dict[str, Any]) -> Stored:
-    return text(of["user"]), of["version"], text(of["handle"]), named(of["fields"])
+    return Stored(text(of["user"]), of["version"], text(of["handle"]), named(of["fields"]),
+                  named(of["meta"]))
 
 
-def joined(reply: Any) -> Stored:
-    """Parses the reply to SESSION.GET JOINED, and skips its meta. The reply is a list, or one
-    string that begins with its separator."""
+def joined(reply: Any, has_ttl: bool) -> Stored:
+    """Parses the reply to SESSION.GET JOINED, which is a list, or one string that begins with its
+    separator. `has_ttl` tells whether the command had WITHTTL."""
     parts = reply[1:].split(reply[:1]) if isinstance(reply, bytes) else reply
     user = parts[0].decode("utf-8", "surrogateescape")
-    meta_count = int(parts[3])
-    return user, int(parts[1]), parts[2].decode(), named(parts[4 + 2 * meta_count:])
+    due_within_s = int(parts[3]) / 1000 if has_ttl and not int(parts[4]) else None
+    meta_at = 6 if has_ttl else 4
+    fields_at = meta_at + 2 * int(parts[meta_at - 1])
+    return Stored(user, int(parts[1]), parts[2].decode(), named(parts[fields_at:]),
+                  named(parts[meta_at:fields_at]), due_within_s)
 
 
 def _meta(of: dict[str, Any]) -> dict[str, str]:
@@ -129,16 +150,19 @@ def _addresses(of: dict[str, Any]) -> list[Address]:
 
 def device(reply: Any) -> Device:
     of = named(reply)
-    return Device(text(of["handle"]), bool(of["current"]), _meta(of),
+    meta = _meta(of)
+    return Device(text(of["handle"]), bool(of["current"]), meta,
                   moment(of["created"]), moment(of["seen"]), moment(of["deadline"]),
-                  bool(of.get("bound")), _addresses(of))
+                  bool(of.get("bound")), _addresses(of), meta.get(ACTING_AS) or None)
 
 
 def ended(reply: Any) -> Ended:
     of = named(reply)
+    meta = _meta(of)
     return Ended(text(of["reason"]), text(of["by"]) or None, text(of["user"]), text(of["handle"]),
-                 _meta(of), moment(of["created"]), moment(of["seen"]), moment(of["ended"]),
-                 bool(of.get("bound")), _addresses(of))
+                 meta, moment(of["created"]), moment(of["seen"]), moment(of["ended"]),
+                 bool(of.get("bound")), _addresses(of), text(of.get("detail", b"")) or None,
+                 meta.get(ACTING_AS) or None)
 
 
 def user(reply: Any) -> User:

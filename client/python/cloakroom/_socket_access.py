@@ -14,6 +14,8 @@ _COOKIE_IN_TRANSIT_S = 30
 
 
 class SocketAccess:
+    acting_as = ""  # Whom the session's user impersonated when the socket last read the session.
+
     def __init__(self, store: Store, token: str | None = None) -> None:
         self._store = store
         self.token = token  # The socket's token, set once it has opened the session.

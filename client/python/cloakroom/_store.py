@@ -1,16 +1,21 @@
 """What all requests of an application share: its settings, how to find a session's user, and the
 commands that address a session by its token."""
 
+import contextlib
+import functools
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from ._activity import ORDINARY, UNDECIDED, Activity
 from ._clock import Age
 from ._codec import Codec, Data, Fields
 from ._compat import fallbacks
-from ._compat.detection import SINCE_0_4, SINCE_0_5, SINCE_0_6, ServerFeatures
+from ._compat.detection import (EXPLAINING, SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7,
+                                ServerFeatures)
 from ._errors import Replaced
 from ._format import PRIVATE
+from ._history import with_reason
 from ._redis_py import ERROR_REPLIES
 from ._replies import VALID_UNTIL, Stored, joined, named, stored, text
 from ._send import Command, FirstAttemptOnly, send
@@ -20,6 +25,7 @@ from ._wire import Arg, Plan
 FindUser = str | Callable[[Mapping[str, Any]], object]
 
 RECENT_S = 10  # For how long a request may still arrive with an id that has been replaced.
+_UNKNOWN_TTL_S = 2  # What a session is assumed to have left if the server cannot tell.
 
 
 def id_in(profile: Mapping[str, object]) -> object:
@@ -44,6 +50,10 @@ def _no_secret() -> None:
     return None
 
 
+def _no_label(data: Data) -> str:
+    return ""
+
+
 @dataclass
 class Store:
     """The sessions of one namespace.
@@ -64,6 +74,9 @@ class Store:
     # The private fields that the framework's session object reads and writes with the data.
     adapter_fields: Collection[str] = ()
     tokens: TokenForm = SERVER_TOKENS
+    impersonator: str | None = None  # The key in which the application keeps an impersonator.
+    plugin_keys: Sequence[str] = ()  # The keys in which the framework's plugins keep one.
+    label: Callable[[Data], str] = _no_label  # Finds the label of the user that the data names.
     has_warned_of_preset: bool = False
     server: ServerFeatures = field(default_factory=ServerFeatures)
 
@@ -71,14 +84,24 @@ class Store:
         """Sends SESSION.`command` for the session of `token`."""
         return send(f"SESSION.{command}", token, *args, "NS", self.namespace, resend=resend)
 
-    def read(self, token: str, options: Sequence[Arg], touch: bool) -> Plan[Stored | None]:
+    def read(self, token: str, options: Sequence[Arg], activity: Activity) -> Plan[Stored | None]:
         """Reads a session for a request. Raises Replaced if the token has been replaced."""
-        args = options if touch else ("NOTOUCH", *options)
+        if activity is UNDECIDED:
+            return self.server.run(SINCE_0_7, self._read(token, ("NOEXTEND", "WITHTTL", *options)),
+                                   fallback=self._read_as_due(token, options))
+        return self._read(token, options if activity is ORDINARY else ("NOTOUCH", *options))
+
+    def _read_as_due(self, token: str, options: Sequence[Arg]) -> Plan[Stored | None]:
+        """A server before 0.7.0 does not tell whether an extension is due, so one always is."""
+        found = yield from self._read(token, ("NOTOUCH", *options))
+        return found and found._replace(due_within_s=_UNKNOWN_TTL_S)
+
+    def _read(self, token: str, args: Sequence[Arg]) -> Plan[Stored | None]:
         if self.server.has(SINCE_0_4):
             try:
                 reply = yield from send("SESSION.GET", token, "JOINED", "NOREUSE", *args,
                                         "NS", self.namespace, resend=False)
-                return joined(reply) if reply else None
+                return joined(reply, "WITHTTL" in args[:2]) if reply else None
             except Replaced as replaced:
                 # A late request is no thief. But if the token was replaced long ago, read again
                 # without NOREUSE, so that the server counts the reuse.
@@ -140,6 +163,21 @@ class Store:
         return self.server.run(SINCE_0_5, login("AUTHAGE", age),
                                fallback=fallbacks.log_in_with_timestamp(login, age))
 
+    def revoke(self, user: str, reason: str, *which: Arg, resend: bool = False) -> Plan[int]:
+        """Ends sessions of a user, and returns how many."""
+        return with_reason(functools.partial(send, "SESSION.REVOKE", self.namespace, user, *which,
+                                             resend=resend), reason)
+
+    def explain(self, token: str, detail: str) -> Plan[None]:
+        """Tells the history why the store has just logged a user's session out. Ignores every
+        error, because that logout is already stored."""
+        with contextlib.suppress(Exception):
+            if self.server.has(EXPLAINING):
+                try:
+                    yield from self.on("EXPLAIN", token, detail, resend=False)
+                except Exception as error:
+                    self.server.record_refusal(EXPLAINING, error)
+
     def user_of(self, data: Mapping[str, Any]) -> str:
         """Returns the user that the data names, or "" if it names none."""
         found = data.get(self.user) if isinstance(self.user, str) else self.user(data)
@@ -147,9 +185,42 @@ class Store:
             found = id_in(found)
         return "" if found is None else str(found)
 
+    @property
+    def impersonator_keys(self) -> Sequence[str]:
+        return (self.impersonator, *self.plugin_keys) if self.impersonator else self.plugin_keys
+
+    @staticmethod
+    def impersonator_of(data: Mapping[str, Any], keys: Sequence[str]) -> str:
+        """Returns the impersonator that one of the keys names, or "". A key may hold an id, a
+        profile, or a list of nested impersonators that begins with the employee."""
+        for key in keys:
+            found = data.get(key)
+            if isinstance(found, list | tuple):
+                found = found[0] if found else None
+            if isinstance(found, Mapping):
+                found = id_in(found)
+            if found is True or isinstance(found, list | tuple | set):
+                raise TypeError(f"The key {key!r} must hold the impersonator's id, not a "
+                                f"{type(found).__name__}")
+            if found or type(found) is int:  # The id 0 is a user too.
+                return str(found)
+        return ""
+
+    def copy_impersonator(self, source: Mapping[str, Any], target: Data) -> None:
+        """Makes `target` name the same impersonator as `source`, or none."""
+        for key in self.impersonator_keys:
+            if key in source:
+                dict.__setitem__(target, key, source[key])
+            else:
+                dict.pop(target, key, None)
+
+    def stored_user(self, fields: Fields) -> str:
+        """Returns the user that a session's fields name, or "" if they name none."""
+        return self.user_of(self.codec.data(fields))
+
     def data(self, fields: Fields, user: str) -> Data:
-        """Decodes a session's fields. `user` is the session's user according to the server, and a
-        key that names any other user is dropped."""
+        """Decodes a session's fields. `user` is whom the application may see according to the
+        server, and a key that names any other user is dropped."""
         data = self.codec.data(fields)
         if self.user_of(data) in ("", user):
             return data

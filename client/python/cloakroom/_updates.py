@@ -1,4 +1,5 @@
-"""Sets and removes keys in all of a user's sessions, in the encoding of their store."""
+"""Sets and removes keys in all of a user's sessions, in the encoding of their store. Where he
+impersonates somebody, an update must grant nothing, so it removes the keys instead."""
 
 import contextlib
 import contextvars
@@ -82,30 +83,36 @@ class Update:
         if store is None:
             return (yield from self._update_plain_sessions())
         fields = {key: store.codec.encode(value) for key, value in self._values.items()}
+        devices = yield from self._devices(self._user)
         if callable(store.user):
-            sessions = yield from self._read_all()
+            sessions = yield from self._read_all([each for each in devices if not each.acting_as])
             for _, stored in sessions.values():
                 store.hide_private(stored)
                 self._check_user(store, store.codec.data(stored))
         if not self._rules.reads_prolong():
             yield from revoke_expired(self._sender.namespace, self._user, store.codec,
-                                      self._read_all())
-        count = yield from self._update(fields)
-        if self._rules.is_shared:
-            devices = yield from self._devices(self._user)
-            for device in devices:
-                yield from self._update_undo(device.handle, dict.fromkeys(self._remove) | fields)
+                                      self._read_all(devices))
+        count = yield from self._update(devices, fields)
+        later_devices = yield from self._devices(self._user)
+        impersonations = {each.handle for each in devices if each.acting_as}
+        for device in later_devices:
+            if device.acting_as and device.handle not in impersonations:  # It has just begun.
+                yield from self._withdraw(device.handle)
+            if self._rules.is_shared:
+                changes = {key: None if device.acting_as else fields[key] for key in fields}
+                yield from self._update_undo(device.handle, dict.fromkeys(self._remove) | changes)
         yield from self._update_open_sessions(store, fields)
         return count
 
     def _update_plain_sessions(self) -> Plan[int]:
         """A plain client sends the values as they are, which no session store could decode."""
-        sessions = yield from self._read_all()
+        devices = yield from self._devices(self._user)
+        sessions = yield from self._read_all(devices)
         for _, fields in sessions.values():
             if fields.keys() & _SIGNS_OF_A_STORE:
                 raise ValueError("These sessions have the encoding of a session store. Call "
                                  "update_all_devices on that store's own object `cloakroom`")
-        return (yield from self._update(self._values))
+        return (yield from self._update(devices, self._values))
 
     def _update_open_sessions(self, store: Store, fields: Fields) -> Plan[None]:
         """Shows the update in the user's sessions that the current request has opened."""
@@ -115,13 +122,18 @@ class Update:
             if not is_same_store:
                 continue
             data = session._users_data()
-            if data is not None:
+            if data is None:
+                continue
+            if session._core.acting_as:
+                yield from session._core.apply_own_update(data, {}, self._withdrawn_keys(data))
+            else:
                 yield from session._core.apply_own_update(data, fields, self._remove)
 
     def _check_keys(self) -> None:
         rules = self._rules
+        impersonator_keys = rules.store.impersonator_keys if rules.store else ()
         for key in (*self._values, *self._remove):
-            if key in PRIVATE or key in rules.reserved:
+            if key in PRIVATE or key in rules.reserved or key in impersonator_keys:
                 raise ValueError(f"update_all_devices cannot change the key {key!r}, which is "
                                  "reserved for the session's login or lifetime")
             if key in self._values and key in self._remove:
@@ -145,8 +157,43 @@ class Update:
             if after != before:
                 raise _user_change(key)
 
-    def _update(self, fields: Fields) -> Plan[int]:
-        return self._send("UPDATE", "ALL", *listed("DEL", self._remove), *paired("FIELDS", fields))
+    def _update(self, devices: list[Device], fields: Mapping[str, Arg]) -> Plan[int]:
+        """With an impersonation among the devices, each gets its own command. An update of all,
+        even if it were corrected at once, would grant the keys there for a moment."""
+        changes = listed("DEL", self._remove) + paired("FIELDS", fields)
+        if not fields or not any(each.acting_as for each in devices):
+            return int((yield from self._send("UPDATE", "ALL", *changes)))
+        count = 0
+        for device in devices:
+            if device.acting_as:
+                count += yield from self._withdraw(device.handle)
+            else:
+                count += yield from self._send("UPDATE", "HANDLE", device.handle, *changes)
+        return count
+
+    def _withdraw(self, handle: str) -> Plan[int]:
+        version, fields = yield from self._read(handle)
+        store = self._rules.store
+        keys = self._withdrawn_keys(store.codec.data(fields) if store else {})
+        if not keys:
+            return int(version > 0)
+        return int((yield from self._send("UPDATE", "HANDLE", handle, *listed("DEL", keys))))
+
+    def _withdrawn_keys(self, data: Data) -> list[str]:
+        """Returns the keys to remove from an impersonation: all but those that hold its user."""
+        return [key for key in (*self._values, *self._remove) if not self._holds_user(key, data)]
+
+    def _holds_user(self, key: str, data: Data) -> bool:
+        store = self._rules.store
+        if store is None:
+            return False
+        if key == self._rules.login_key:
+            return True
+        rest = {name: value for name, value in data.items() if name != key}
+        try:
+            return store.user_of(rest) != store.user_of(data)
+        except Exception:  # The function `user` needs the key.
+            return True
 
     def _update_undo(self, handle: str, changes: Mapping[str, bytes | None]) -> Plan[None]:
         while True:
@@ -159,9 +206,8 @@ class Update:
                                       *paired("FIELDS", {UNDO: undo}))
                 return
 
-    def _read_all(self) -> Plan[dict[str, tuple[int, Fields]]]:
+    def _read_all(self, devices: list[Device]) -> Plan[dict[str, tuple[int, Fields]]]:
         found = {}
-        devices = yield from self._devices(self._user)
         for device in devices:
             version, fields = yield from self._read(device.handle)
             if version:

@@ -16,12 +16,15 @@ from types import EllipsisType
 from typing import Any
 
 from . import _bearer, _clock
+from ._activity import ORDINARY, PASSIVE
 from ._calls import AsyncCloakroom, Cloakroom
 from ._codec import Codec, Data, Fields, plain_json
 from ._core import RequestSession
 from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
 from ._format import EXPIRES, LIFETIME, MAX_AGE, PRIVATE, TWO_WEEKS, converted_lifetime
+from ._history import Label, checked_label, label_of, shortened
+from ._impersonation import checked_key
 from ._lifetimes import LONGEST_S
 from ._socket_access import SocketAccess
 from ._state import SUPERSEDED, UNKNOWN
@@ -58,6 +61,9 @@ class _Store(Store):
                 fields.setdefault(name, self.codec.encode(value))
         super().hide_private(fields)
 
+    def stored_user(self, fields: Fields) -> str:
+        return self.user_finder.stored_user(fields) if self.user_finder else ""
+
     def data(self, fields: Fields, user: str) -> Data:
         return Store.data(self.user_finder or self, fields, user) | {_USER: user}
 
@@ -83,13 +89,20 @@ def _check_max_age(max_age: int | None) -> None:
         raise ValueError(f"max_age is {max_age!r}, must be 1 to {LONGEST_S} seconds")
 
 
+def _name_of(user: str | int) -> str:
+    if isinstance(user, bool) or not isinstance(user, str | int) or user == "":
+        raise ValueError(f"The user must be a non-empty string or an integer, not {user!r}")
+    return str(user)
+
+
 class _Sessions:
     cloakroom: Cloakroom | AsyncCloakroom
     _calls: type[Cloakroom] | type[AsyncCloakroom]
 
     def __init__(self, client: Client, namespace: str, *, max_age: MaxAge = ...,
                  serializer: Any = json, user: FindUser | None = None,
-                 secret: str | bytes | None = None, bearer: bool = False) -> None:
+                 secret: str | bytes | None = None, bearer: bool = False,
+                 impersonator: str | None = None, label: Label | None = None) -> None:
         """
         max_age     seconds that a cookie and its session last without use. By default the policy
                     decides for the session, and the cookie lasts two weeks, or with None until
@@ -100,6 +113,8 @@ class _Sessions:
         secret      a long random key that all workers share. With it, a login form that is sent
                     twice makes one device
         bearer      lets clients other than browsers exchange the id in headers
+        impersonator  with `user`: the key that names an employee while he acts as that user
+        label       the key of the data that has a login's label, or a function of the data
         """
         if self._calls is Cloakroom and is_asyncio(client):
             raise TypeError("Sessions needs a blocking client; use AsyncSessions")
@@ -113,8 +128,14 @@ class _Sessions:
         loads_array = plain_json if serializer is json else None
         codec = Codec(serializer.dumps, serializer.loads, loads_array)
         self._store = _Store(namespace, _USER, codec, lambda: secret, (MAX_AGE, EXPIRES))
+        self._store.impersonator = checked_key(impersonator, [user])
+        if checked_label(label):
+            self._store.label = lambda data: label_of(label, lambda: self._store.storable(data))
         if user is not None:
-            self._store.user_finder = _UserFinder(namespace, user, codec)
+            self._store.user_finder = _UserFinder(namespace, user, codec, impersonator=impersonator)
+        elif impersonator:
+            raise ValueError("The option impersonator needs the option user. After login(), call "
+                             "impersonate() instead")
         self.cloakroom._rules = Rules(self._store.user_finder or self._store, [_USER],
                                       is_shared=serializer is json)
 
@@ -140,11 +161,11 @@ class _Session(DeviceCalls):
     def user(self) -> str | None:
         user_in_data = self._sessions._user_in(self.data)
         if user_in_data == self._user_in_stored_data:
-            return self._core.user or None
+            return self._core.shown_user or None
         # The application has logged in or out by changing the data, which is not saved yet.
         is_impossible_login = user_in_data and not self._core.can_send_cookie
         if is_impossible_login:
-            return self._core.user or None
+            return self._core.shown_user or None
         return user_in_data or None
 
     @property
@@ -175,18 +196,31 @@ class _Session(DeviceCalls):
 
     @call
     def login(self, user: str | int, *, max_age: int | None = None,
-              auth_at: int | None = None) -> Plan[None]:
+              auth_at: int | None = None, label: str | None = None) -> Plan[None]:
         """Logs in under a new session id, and invalidates the old id at once. Keeps the data unless
-        another user was logged in. For `auth_at`, pass `User.at`. Raises SessionLimit, Blocked or
-        Revoked."""
-        if isinstance(user, bool) or not isinstance(user, str | int) or user == "":
-            raise ValueError(f"The user must be a non-empty string or an integer, not {user!r}")
+        another user was logged in. For `auth_at`, pass `User.at`. Operators see `label` beside the
+        user. Raises SessionLimit, Blocked or Revoked."""
+        name = _name_of(user)
         _check_max_age(max_age)
-        name = str(user)
-        if self._core.user not in ("", name):
+        if not isinstance(label, str | None):
+            raise TypeError(f"label must be a string, not a {type(label).__name__}")
+        if self._core.user not in ("", name) or self._core.acting_as:
             self._set_data({})  # One user's data must not pass to another.
         self._core.auth_at = auth_at
+        self._core.label = label and shortened(label)
         yield from self._log_in(name, {MAX_AGE: max_age} if max_age else {})
+
+    @call
+    def impersonate(self, user: str | int) -> Plan[None]:
+        """Shows the application `user`, while the session stays the device of whoever has logged
+        in. Replaces the id, and keeps the data. Raises NoSession unless that login is live."""
+        return self._switch_by_call(_name_of(user))
+
+    @call
+    def stop_impersonating(self) -> Plan[None]:
+        """Returns to the impersonator's own login, if there is one. Raises like `impersonate`."""
+        if self._core.acting_as:
+            yield from self._switch_by_call(self._core.user)
 
     @call
     def reauth(self) -> Plan[None]:
@@ -196,7 +230,7 @@ class _Session(DeviceCalls):
         has_new_id = yield from self._save_user()
         if not has_new_id:
             self._core.auth_at = None
-            yield from self._replace_id(self._core.reauth, self._core.user, self._private)
+            yield from self._replace_id(self._core.reauth, self._core.shown_user, self._private)
 
     @call
     def renew(self) -> Plan[None]:
@@ -277,7 +311,10 @@ class _Session(DeviceCalls):
         """Saves a login or logout made by changing the data. Returns whether the id changed."""
         core = self._core
         user = self._sessions._user_in(self.data)
-        if user in (self._user_in_stored_data, core.user):
+        if user and core.store.impersonator and core.names_switch(self.data | {_USER: user}):
+            yield from self._switch(user)
+            return True
+        if user in (self._user_in_stored_data, core.shown_user):
             return False
         if user:
             yield from self._log_in(user, {})
@@ -293,8 +330,18 @@ class _Session(DeviceCalls):
     def _log_in(self, user: str, private: Data) -> Plan[None]:
         return self._replace_id(functools.partial(self._core.login, user), user, private)
 
+    def _switch_by_call(self, user: str) -> Plan[None]:
+        if self._sessions._user_in(self.data):
+            raise RuntimeError("This session's data names its user, so change that key and the key "
+                               "of the option impersonator instead")
+        yield from self._save_user()
+        yield from self._switch(user)
+
+    def _switch(self, user: str) -> Plan[None]:
+        return self._replace_id(self._core.switch_user, user, self._private)
+
     def _renew(self) -> Plan[None]:
-        return self._replace_id(self._core.renew, self._core.user, self._private)
+        return self._replace_id(self._core.renew, self._core.shown_user, self._private)
 
     def _save(self, *, may_extend: bool = True, create: bool = False) -> Plan[None]:
         """Saves the session. With `create`, it starts one even if there is no data."""
@@ -304,12 +351,14 @@ class _Session(DeviceCalls):
         if core.token is None:
             if self.data or create:
                 yield from self._write_core_session(core.commit, "", extended)
+        elif core.activity is PASSIVE and not core.has_changed(self._data_with(self._private)):
+            return
         elif may_extend and self._is_cookie_due(extended):
             # Send the cookie again only after a write has confirmed that its id is current.
-            yield from self._write_core_session(core.commit, core.user, extended)
+            yield from self._write_core_session(core.commit, core.shown_user, extended)
             self._extends_cookie = True
         elif core.has_changed(self._data_with(self._private)):
-            yield from self._write_core_session(core.commit, core.user, self._private)
+            yield from self._write_core_session(core.commit, core.shown_user, self._private)
 
     def _is_cookie_due(self, extended: Data) -> bool:
         """Whether a hundredth of the cookie's lifetime has passed, and it can be sent again."""
@@ -334,6 +383,7 @@ class _Session(DeviceCalls):
         is not the session's user."""
         data = self._data_with(private) | {_USER: user}
         yield from operation(data)
+        self._core.store.copy_impersonator(data, self.data)
         self._private = private
         self._user_in_stored_data = self._sessions._user_in(data)
 
@@ -357,7 +407,10 @@ class _Session(DeviceCalls):
         self._user_in_stored_data = self._sessions._user_in(stored)
 
     def _users_data(self) -> Data | None:
-        return self.data if self.user == self._core.user else None
+        return self.data if self.user == self._core.shown_user else None
+
+    def _cookie_end(self) -> int | None:
+        return self._private.get(EXPIRES)
 
     def _logs_in_by_data(self) -> bool:
         return bool(self._user_in_stored_data)
@@ -395,13 +448,15 @@ class Sessions(_Sessions):
 
     def open(self, cookie: str | None, *, meta: Mapping[str, str] | None = None,
              can_set_cookie: bool = True, form: tuple[str, ...] = (),
-             header: _bearer.FindHeader | None = None) -> Session:
+             header: _bearer.FindHeader | None = None, passive: bool = False) -> Session:
         """Reads the session of a cookie's value. An unknown value gives an empty session. `meta`
         describes the device. On a WebSocket, pass `can_set_cookie=False`. With the option `secret`,
         pass the request's method and path as `form`. `header` finds a request header by its name in
         lowercase. The option `bearer` needs it, and None for a missing cookie. Without it, a login
-        form that follows a double click gets no session for 10 seconds."""
+        form that follows a double click gets no session for 10 seconds. A `passive` request extends
+        neither the session nor its cookie, unless it changes the session."""
         session = Session(self)
+        session._core.activity = PASSIVE if passive else ORDINARY
         session._core.find_header = header
         cookie = session._id_in(cookie, header)
         session._run(session._open(cookie, meta, can_set_cookie=can_set_cookie, form=form))
@@ -416,8 +471,9 @@ class AsyncSessions(_Sessions):
 
     async def open(self, cookie: str | None, *, meta: Mapping[str, str] | None = None,
                    can_set_cookie: bool = True, form: tuple[str, ...] = (),
-                   header: _bearer.FindHeader | None = None) -> AsyncSession:
+                   header: _bearer.FindHeader | None = None, passive: bool = False) -> AsyncSession:
         session = AsyncSession(self)
+        session._core.activity = PASSIVE if passive else ORDINARY
         session._core.find_header = header
         cookie = session._id_in(cookie, header)
         await session._run(session._open(cookie, meta, can_set_cookie=can_set_cookie, form=form))

@@ -14,7 +14,8 @@ import redis
 import redis.asyncio
 import servers
 
-from cloakroom import _clock
+from cloakroom import Cloakroom, _clock
+from cloakroom._replies import named
 
 sys.path.append(str(servers.ROOT / "tests" / "stores"))
 
@@ -109,3 +110,50 @@ class StoreCase:
 
         with self.tap.spoiling(Fault.DROPPED, spared, 0), self.tap.calling(hook):
             yield
+
+
+def example(page, heading):
+    """Returns the first Python block below a heading of the manual."""
+    text = (servers.ROOT / "docs" / page).read_text("utf-8")
+    return text.split(f"# {heading}\n")[1].split("```python\n")[1].split("```")[0]
+
+
+class ClockCase(StoreCase):
+    """A StoreCase whose server keeps a history, and has a clock that the test can advance."""
+
+    SERVER_OPTIONS = *StoreCase.SERVER_OPTIONS, "--test-mode", "yes"
+
+    def setUp(self):
+        super().setUp()
+        self.room = Cloakroom(self.client, self._testMethodName)
+        self.policy("preset", "aal2", "history", "1d")
+        # A decorated view would make the requests of all later tests undecided.
+        self.enterContext(mock.patch("cloakroom._activity.has_passive_views", False))
+
+    def advance(self, seconds):
+        self.client.execute_command("TEST.ADVANCE", seconds * 1000)
+
+    def session_of(self, user):
+        """Returns what SESSION.LIST tells about the user's only session."""
+        session, = self.room.send("SESSION.LIST", self.room.namespace, user)[1]
+        return named(session)
+
+    def last_use(self, user):
+        """Counts from the session's creation, because advancing the clock shifts both times."""
+        session = self.session_of(user)
+        return session["seen"] - session["created"]
+
+    def acting_as(self, user):
+        return [each.acting_as for each in self.room.devices(user)]
+
+    def labels(self, user):
+        return [each.meta.get("user_label") for each in self.room.devices(user)]
+
+    def details(self, user):
+        return [(each.reason, each.detail) for each in self.room.ended_devices(user)]
+
+    @contextlib.contextmanager
+    def commands(self):
+        sent = []
+        with self.tap.calling(sent.append):
+            yield sent

@@ -23,9 +23,12 @@ KEYS = "cart", "lang", "flash", "count", "role", "factor", "sudo"
 MODE = os.environ["STORE_MODE"]
 ENGINES = {"plain": "django.contrib.sessions.backends.cache",
            "usual": "django.contrib.sessions.backends.db"}
-OPTIONS = {"NAMESPACE": os.environ["STORE_NAMESPACE"]}
+OPTIONS = {"NAMESPACE": os.environ["STORE_NAMESPACE"], "IMPERSONATOR": "impersonator",
+           "PASSIVE": lambda request: "passive" in request.GET or request.path == "/ends"}
 if os.environ.get("STORE_BEARER"):
     OPTIONS |= {"BEARER": True, "BIND_TO_DEVICE": {"report_only": True}}
+if os.environ.get("STORE_LABEL"):
+    OPTIONS["LABEL"] = lambda user: f"{user.pk}@Example.org"
 if MODE in ("keep", "move"):
     switched_at = datetime.fromtimestamp(int(os.environ["SWITCHED_AT"]) / 1000, timezone.utc)
     OPTIONS |= {"SWITCHED_AT": switched_at, "KEEP_OLD": MODE == "keep"}
@@ -98,6 +101,30 @@ def login(request):
         request.session.set_expiry(int(request.GET["remember"]))
 
 
+def switch_to(request, name):
+    data = {key: request.session[key] for key in KEYS if key in request.session}
+    auth.login(request, auth.get_user_model()(name=name))
+    request.session.update(data)
+
+
+@page("impersonate", needs_cloakroom=True)
+def impersonate(request):
+    if request.user.is_authenticated:
+        request.session["impersonator"] = request.user.pk
+        switch_to(request, request.GET["user"])
+
+
+@page("unimpersonate", needs_cloakroom=True)
+def unimpersonate(request):
+    if employee := request.session.pop("impersonator", None):
+        switch_to(request, employee)
+
+
+@page("ends", needs_cloakroom=True)
+def ends(request):
+    return {"seconds": request.session.ends_in()}
+
+
 @page("renew")
 def renew(request):
     request.session.cycle_key()
@@ -142,29 +169,31 @@ def increment(request):
 
 @page("devices", needs_cloakroom=True)
 def devices(request):
-    return [{"handle": each.handle, "current": each.current, **each.meta}
+    return [{"handle": each.handle, "current": each.current, **each.meta,
+             "acting_as": each.acting_as}
             for each in request.session.devices()]
 
 
 @page("end", needs_cloakroom=True)
 def end(request):
-    request.session.end_device(request.GET["handle"])
+    request.session.end_device(request.GET["handle"], reason=request.GET.get("reason"))
 
 
 @page("end-others", needs_cloakroom=True)
 def end_others(request):
-    request.session.end_other_devices()
+    request.session.end_other_devices(reason=request.GET.get("reason"))
 
 
 @page("end-all", needs_cloakroom=True)
 def end_all(request):
-    request.session.end_all_devices()
+    request.session.end_all_devices(reason=request.GET.get("reason"))
 
 
 @page("why", needs_cloakroom=True)
 def why(request):
     ended = request.session.why_ended()
-    return {"reason": ended and ended.reason}
+    detail = {"detail": ended.detail} if ended and ended.detail else {}
+    return {"reason": ended and ended.reason, **detail}
 
 
 urlpatterns.append(

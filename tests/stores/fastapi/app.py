@@ -18,7 +18,8 @@ bearer = bool(env("STORE_BEARER"))
 app = FastAPI()
 app.add_middleware(cloakroom.asgi.SessionMiddleware, client=client,
                    namespace=env("STORE_NAMESPACE"), max_age=14 * 86400, secret="of the tests",
-                   bearer=bearer, bind_to_device=bearer and {"report_only": True})
+                   bearer=bearer, bind_to_device=bearer and {"report_only": True},
+                   passive=lambda scope: b"passive=1" in scope["query_string"].split(b"&"))
 app.add_middleware(cloakroom.asgi.CloakroomSocketMiddleware,
                    check_every=int(env("CHECK_EVERY_MS", 10_000)) / 1000,
                    max_outage=int(env("MAX_OUTAGE_MS", 30_000)) / 1000)
@@ -42,19 +43,29 @@ async def me(session=gated):
 
 @app.get("/devices")
 async def devices(session=gated):
-    return [{"handle": each.handle, "current": each.current, **each.meta}
+    return [{"handle": each.handle, "current": each.current, **each.meta,
+             "acting_as": each.acting_as}
             for each in await session.devices()]
 
 
 @app.get("/why")
 async def why(session=gated):
     ended = await session.why_ended()
-    return {"reason": ended and ended.reason}
+    detail = {"detail": ended.detail} if ended and ended.detail else {}
+    return {"reason": ended and ended.reason, **detail}
+
+
+@app.get("/ends")
+@cloakroom.asgi.passive
+async def ends(session=gated):
+    return {"seconds": await session.ends_in()}
 
 
 @app.get("/{action}")
 async def act(action: str, key: str = "", value: str | None = None, user: str = "",
-              handle: str = "", remember: int | None = None, begin: bool = False, session=gated):
+              handle: str = "", remember: int | None = None, begin: bool = False,
+              reason: str | None = None, session=gated):
+    label = f"{user}@Example.org" if env("STORE_LABEL") else None
     match action:
         case "set":
             session[key] = value
@@ -65,7 +76,11 @@ async def act(action: str, key: str = "", value: str | None = None, user: str = 
         case "login":
             if begin:
                 await session.begin_login()
-            await session.login(user, max_age=remember)
+            await session.login(user, max_age=remember, label=label)
+        case "impersonate":
+            await session.impersonate(user)
+        case "unimpersonate":
+            await session.stop_impersonating()
         case "renew":
             await session.renew()
             if key:
@@ -85,11 +100,11 @@ async def act(action: str, key: str = "", value: str | None = None, user: str = 
             session["flash"] = "bye"
             await session.logout(keep_data=True)
         case "end":
-            await session.end_device(handle)
+            await session.end_device(handle, reason=reason)
         case "end-others":
-            await session.end_other_devices()
+            await session.end_other_devices(reason=reason)
         case "end-all":
-            await session.end_all_devices()
+            await session.end_all_devices(reason=reason)
     return {}
 
 

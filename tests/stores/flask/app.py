@@ -30,7 +30,9 @@ else:
     bearer = bool(os.environ.get("STORE_BEARER"))
     app.session_interface = CloakroomInterface(
         client, os.environ["STORE_NAMESPACE"], switched_at=switched_at, keep_old=MODE == "keep",
-        bearer=bearer, bind_to_device=bearer and {"report_only": True})
+        bearer=bearer, bind_to_device=bearer and {"report_only": True}, impersonator="impersonator",
+        passive=lambda request: "passive" in request.args or request.path == "/ends",
+        label=(lambda user: f"{user.get_id()}@Example.org") if os.getenv("STORE_LABEL") else None)
 
 
 flask_login.LoginManager(app).user_loader(calls.User)
@@ -87,6 +89,24 @@ def login():
     flask_login.login_user(user, remember=seconds > 0, duration=timedelta(seconds=seconds))
 
 
+@page("impersonate", needs_cloakroom=True)
+def impersonate():
+    if employee := flask_login.current_user.get_id():
+        session["impersonator"] = employee
+        flask_login.login_user(calls.User(request.args["user"]))
+
+
+@page("unimpersonate", needs_cloakroom=True)
+def unimpersonate():
+    if employee := session.pop("impersonator", None):
+        flask_login.login_user(calls.User(employee))
+
+
+@page("ends", needs_cloakroom=True)
+def ends():
+    return {"seconds": session.ends_in()}
+
+
 @page("renew")
 def renew():
     calls.regenerate()
@@ -131,29 +151,31 @@ def increment():
 
 @page("devices", needs_cloakroom=True)
 def devices():
-    return [{"handle": each.handle, "current": each.current, **each.meta}
+    return [{"handle": each.handle, "current": each.current, **each.meta,
+             "acting_as": each.acting_as}
             for each in session.devices()]
 
 
 @page("end", needs_cloakroom=True)
 def end():
-    session.end_device(request.args["handle"])
+    session.end_device(request.args["handle"], reason=request.args.get("reason"))
 
 
 @page("end-others", needs_cloakroom=True)
 def end_others():
-    session.end_other_devices()
+    session.end_other_devices(reason=request.args.get("reason"))
 
 
 @page("end-all", needs_cloakroom=True)
 def end_all():
-    session.end_all_devices()
+    session.end_all_devices(reason=request.args.get("reason"))
 
 
 @page("why", needs_cloakroom=True)
 def why():
     ended = session.why_ended()
-    return {"reason": ended and ended.reason}
+    detail = {"detail": ended.detail} if ended and ended.detail else {}
+    return {"reason": ended and ended.reason, **detail}
 
 
 app.add_url_rule("/calls", "calls", lambda: calls.answer(json.loads(request.args["calls"])))

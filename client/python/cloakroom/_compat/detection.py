@@ -11,13 +11,21 @@ from .._wire import Plan, T
 SINCE_0_4 = "unknown option '(JOINED|NOREUSE|FOLLOW|EXCEPTHANDLE|NOSYNC)'"
 SINCE_0_5 = "unknown option 'AUTHAGE'|AUTHAGE needs"
 SINCE_0_6 = "unknown option '(SEEN|NOREUSE)'"
-_ANY_REFUSAL = re.compile("|".join((SINCE_0_4, SINCE_0_5, SINCE_0_6)))
+SINCE_0_7 = "unknown option '(NOEXTEND|WITHTTL)'"
+_NO_REASON = "unknown option 'REASON'"
+_ANY_REFUSAL = re.compile("|".join((SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7, _NO_REASON)))
 _UNKNOWN_COMMAND = re.compile("unknown command|command doesn't exist|needs version")
+# The errors of a server that lacks SESSION.EXPLAIN, or does not let the account use it.
+EXPLAINING = f"{_UNKNOWN_COMMAND.pattern}|NOPERM|no permissions"
 _ASK_AGAIN_S = 60  # How often to check whether an old server has been upgraded.
 
 
 def refuses_option(error: Exception) -> bool:
     return bool(_ANY_REFUSAL.search(str(error)))
+
+
+def refuses_reason(error: Exception) -> bool:
+    return _NO_REASON in str(error)
 
 
 def refuses_command(error: Exception) -> bool:

@@ -5,11 +5,13 @@ at that write. Release 0.2.0 saves without updating the field. Releases 0.3.0 an
 version as an integer, and ignore the field once the session has another version.
 """
 
+import functools
 from collections.abc import Mapping
 
 from .. import _clock
 from .._codec import Codec, Fields
 from .._errors import NoSession
+from .._history import with_reason
 from .._replies import VALID_UNTIL, named, text
 from .._send import Command, send
 from .._wire import Plan, listed
@@ -61,4 +63,6 @@ def revoke_expired(namespace: str, user: str | int, codec: Codec,
         if written_version == version and end <= now:
             expired.append(handle)
     if expired:
-        yield from send("SESSION.REVOKE", namespace, user, *listed("HANDLE", expired))
+        revoke = functools.partial(send, "SESSION.REVOKE", namespace, user,
+                                   *listed("HANDLE", expired))
+        yield from with_reason(revoke, "session expired")

@@ -5,11 +5,14 @@ import json
 from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
+from .. import _activity
+from .._activity import PASSIVE, UNDECIDED, checked_predicate
 from .._bearer import with_token
 from .._binding import DeviceCheck, device_options, unavailable
 from .._cookies import is_shared, made_private
 from .._devices import device_meta
 from .._errors import RefreshPending
+from .._history import Label
 from .._presented import PresentedTokens
 from .._socket_access import SocketAccess
 from .._store import FindUser
@@ -44,6 +47,9 @@ class SessionMiddleware:
     record_addresses  lets a session keep the recent values of the meta `ip`
     secret            a long random key. With it, a login form that is sent twice makes one device
     bearer            lets clients other than browsers exchange the id in headers
+    impersonator      with `user`: the key that names an employee while he acts as that user
+    passive           a function of the scope that tells whether the request is passive
+    label             the key of the session that has a login's label, or a function of the session
     """
 
     def __init__(self, app: App, client: Client, namespace: str, *, session_cookie: str = "session",
@@ -55,10 +61,13 @@ class SessionMiddleware:
                  skip: Callable[[Scope], object] | None = None,
                  bind_to_device: bool | Mapping[str, Any] = False,
                  record_addresses: bool = False, secret: str | bytes | None = None,
-                 bearer: bool = False) -> None:
+                 bearer: bool = False, impersonator: str | None = None,
+                 passive: Callable[[Scope], object] | None = None,
+                 label: Label | None = None) -> None:
         self.app = app
         self._meta = meta
         self._skip = skip
+        self._passive = checked_predicate(passive)
         self._cookie = CookieFormat(session_cookie, path, domain, same_site, https_only,
                                     partitioned)
         options = device_options(bind_to_device, record_addresses)
@@ -66,7 +75,8 @@ class SessionMiddleware:
             "path": path, "domain": domain, "samesite": same_site.title(),
             "partitioned": partitioned})
         self._sessions = AsyncSessions(client, namespace, max_age=max_age, serializer=serializer,
-                                       user=user, secret=secret, bearer=bearer)
+                                       user=user, secret=secret, bearer=bearer,
+                                       impersonator=impersonator, label=label)
         self._id_headers = "Cookie, Authorization" if bearer else "Cookie"
         if user is None:
             self._sessions.cloakroom._rules.login_key = LOGIN_KEY
@@ -121,6 +131,7 @@ class SessionMiddleware:
             raise
         finally:
             session._core.can_send_cookie = False
+            await session._extend()
         await session._finish()  # Save changes made by a stream, a background task or a WebSocket.
 
     async def _send_new_id_after_error(self, scope: Scope, session: Session, send: Send) -> None:
@@ -155,8 +166,14 @@ class SessionMiddleware:
             session._core.is_skipped = True
         elif _acts_as_socket(scope):
             session._core.socket_access = SocketAccess(session._core.store)
+        elif self._passive and self._passive(scope):
+            session._core.activity = PASSIVE
+        elif _activity.has_passive_views and scope["type"] == "http":
+            session._core.activity = UNDECIDED
         await session._run(session._open(cookie, session._core.meta, form=form_of(scope),
                                          can_set_cookie=scope["type"] == "http"))
+        if session._core.activity is UNDECIDED:
+            session._await_endpoint(scope)
         scope["session"] = session
         await watch_session(scope)
 

@@ -1,22 +1,31 @@
 """The object behind `request.session`."""
 
+import asyncio
 import functools
 from typing import Any
 
+from .._activity import activity_of
 from .._calls import AsyncCloakroom
 from .._codec import Data
+from .._core import RequestSession
 from .._errors import NoSession, warn_of_dropped_save
+from .._impersonation import WatchesImpersonator
 from .._store import is_profile_of
 from .._wire import Plan, T
 from ..core import AsyncSession, AsyncSessions, Cookie
+from ._sockets import Scope
 
 # The session key in which Starlette's guides store the logged-in user. The store reads the user
 # from this key only if the `user` option selects it.
 LOGIN_KEY = "user"
 
 
-class Session(AsyncSession, dict[str, Any]):
+class Session(AsyncSession, WatchesImpersonator, dict[str, Any]):
     """The dict that Starlette expects, with the methods of AsyncSession."""
+
+    # The scope of an undecided request. Starlette's router adds the endpoint to it.
+    _undecided_scope: Scope | None = None
+    _extension: "asyncio.TimerHandle | asyncio.Task[None] | None" = None
 
     def __init__(self, sessions: AsyncSessions) -> None:
         super().__init__(sessions)
@@ -71,6 +80,36 @@ class Session(AsyncSession, dict[str, Any]):
             await self._store_user()
         await super().logout(keep_data=keep_data)
 
+    def _await_endpoint(self, scope: Scope) -> None:
+        """Nothing tells a middleware when the router has found the endpoint. So the response
+        decides, or in a slow request a timer, when half of the session's time has passed."""
+        def extend() -> None:
+            self._decide()
+            self._extension = asyncio.ensure_future(self._client._run(self._core.extend()))
+
+        self._undecided_scope = scope
+        left_s = self._core.due_within_s
+        if left_s is not None:
+            self._extension = asyncio.get_running_loop().call_later(left_s / 2, extend)
+
+    def _decide(self) -> None:
+        if self._undecided_scope is not None:
+            self._core.decide(activity_of(self._undecided_scope.get("endpoint")))
+            self._undecided_scope = None
+
+    async def _extend(self) -> None:
+        """Sends the extension that the request still owes, if any."""
+        self._decide()
+        if isinstance(self._extension, asyncio.TimerHandle):
+            self._extension.cancel()
+        if self._core.due_within_s is not None:
+            await self._client._run(self._core.extend())
+
+    def _core_for_asking(self) -> RequestSession:
+        if self._undecided_scope is not None and "endpoint" in self._undecided_scope:
+            self._decide()
+        return self._core
+
     async def _store_user(self) -> None:
         """Saves a logout that was made by changing the data. Raises if the change is a login."""
         if (self._cleared or self._sessions._user_in(self) != self._user_in_stored_data
@@ -118,7 +157,7 @@ class Session(AsyncSession, dict[str, Any]):
             if core.can_send_cookie:
                 yield from self._renew(has_grace=False)
             else:
-                yield from self._write_core_session(core.commit, core.user, self._private)
+                yield from self._write_core_session(core.commit, core.shown_user, self._private)
         except NoSession:
             yield from core.log_out()  # A logout works even if the session has a newer id.
             self._drop()
@@ -127,11 +166,12 @@ class Session(AsyncSession, dict[str, Any]):
         core = self._core
         has_login = self._uses_login_key() and bool(core.stored().get(LOGIN_KEY))
         renew = functools.partial(core.renew, has_grace=has_grace, has_login_in_data=has_login)
-        return self._replace_id(renew, core.user, self._private)
+        return self._replace_id(renew, core.shown_user, self._private)
 
     async def _finish(self, *, extend_cookie: bool = False) -> Cookie | None:
         """Commits the session for the middleware. If another request has logged out meanwhile, the
         changes are dropped with a warning, and the response goes out without a cookie."""
+        self._decide()
         try:
             await self.commit(extend_cookie=extend_cookie)
         except NoSession:
@@ -141,6 +181,7 @@ class Session(AsyncSession, dict[str, Any]):
                 if may_live_on:
                     raise
             warn_of_dropped_save()
+        await self._extend()
         self._core.end_headers()
         return self.cookie
 

@@ -11,6 +11,7 @@ from django.contrib.sessions.backends.base import SessionBase
 from django.db import close_old_connections
 
 from .._checker import Reason
+from .._history import PASSWORD_CHANGED
 
 _SETTLE_S = 1  # The time that a request gets to update its own session after a password change.
 
@@ -72,7 +73,11 @@ def _end_unless_updated(session: SessionBase, valid: set[str]) -> Reason:
     has_new_token = core.socket_access and core.socket_access.is_replaced
     if data.get(auth.HASH_SESSION_KEY) in valid or has_new_token:
         return "reauth"
+    token = current.token
     session._client._run(current.log_out())
+    if token:
+        detail = PASSWORD_CHANGED if valid else "user deleted or inactive"
+        session._client._run(core.store.explain(token, detail))
     return "ended"
 
 

@@ -16,8 +16,10 @@ from django.utils.cache import patch_cache_control, patch_vary_headers
 from .._bearer import with_token
 from .._binding import GUEST, DeviceCheck
 from .._errors import Error, RefreshPending
+from .._history import label_of
 from .._redis_py import CLIENT_ERRORS
 from .._state import LOGGED_IN, SUPERSEDED
+from . import _passive
 from ._passwords import keep_later_hash
 from ._requests import add_headers, header_finder, response_with
 from ._session import SessionStore
@@ -34,7 +36,7 @@ class SessionMiddleware(middleware.SessionMiddleware):  # type: ignore[misc]
         return answer
 
 
-def _store_login(request: Any = None, **_: Any) -> None:
+def _store_login(request: Any = None, user: Any = None, **_: Any) -> None:
     """Saves the login within `auth.login`, where the view can still catch a refusal. Token logins
     send the signal too, but leave the session unmodified."""
     session = getattr(request, "session", None)
@@ -44,6 +46,8 @@ def _store_login(request: Any = None, **_: Any) -> None:
     if not getattr(request, "resolver_match", None):  # A middleware's login is an automatic one.
         session._core.mark_login_automatic()
     try:
+        if option("LABEL") and user is not None and not session._is_switch():
+            session._core.label = label_of(option("LABEL"), lambda: user)
         session._login()
     except Exception:
         if hasattr(request, "user"):
@@ -97,6 +101,8 @@ def _process_request(self: Any, request: Any) -> Any:
     session._core.request_cookie = session._cookie
     session._core.form = request.method, request.path
     session._core.find_header = header_finder(request)
+    has_own_save = type(self).process_response is not _process_response
+    _passive.begin(session, request, has_own_save and settings.SESSION_SAVE_EVERY_REQUEST)
     device = session._device
     if not device or not device.is_proof(request.method, request.path_info, header_finder(request)):
         return None
@@ -112,6 +118,10 @@ def _process_request(self: Any, request: Any) -> Any:
 def _save(layer: Any, session: SessionStore, request: Any, response: Any) -> Any:
     """Runs Django's own `process_response`, which saves the session and sets its cookie."""
     try:
+        if _passive.stays_passive(session):
+            if session.accessed:
+                patch_vary_headers(response, ["Cookie"])
+            return response
         if session._new_password and response.status_code < 500:
             keep_later_hash(session)
         return _django_process_response(layer, request, response)
@@ -162,6 +172,7 @@ def _finish_session(layer: Any, session: SessionStore, request: Any, response: A
     """Saves the session, and corrects the cookies of Django's middleware, which is `layer`."""
     view_has_set_cookie = _has_session_cookie(response)
     response = _save(layer, session, request, response)
+    _passive.finish(session)
     if response.cookies and not view_has_set_cookie and session._leaves_cookie():
         # The rule "a late response keeps the newer cookie".
         response.cookies.pop(settings.SESSION_COOKIE_NAME, None)

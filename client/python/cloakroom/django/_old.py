@@ -29,7 +29,7 @@ def storable(data: Data) -> Data:
     return {**data, EXPIRY: expiry.isoformat()} if isinstance(expiry, datetime) else data
 
 
-def _also_in_async_views(method: Callable[P, T]) -> Callable[P, T]:
+def also_in_async_views(method: Callable[P, T]) -> Callable[P, T]:
     """Retries `method` in a thread if the ORM refuses to run in an async view. Such views may call
     blocking session methods, because Django's `cache` engine allows that."""
     def call(*args: P.args, **kwargs: P.kwargs) -> T:
@@ -74,7 +74,7 @@ class OldEngines:
             return None
         return self._table.filter(pk=cookie, expire_date__gt=timezone.now()).first()
 
-    @_also_in_async_views
+    @also_in_async_views
     def read(self, cookie: str) -> Data | None:
         if not cookie.isalnum():
             return None
@@ -84,7 +84,7 @@ class OldEngines:
         found = self._cache.get(cache.KEY_PREFIX + cookie)
         return storable(found) if isinstance(found, dict) else None
 
-    @_also_in_async_views
+    @also_in_async_views
     def is_marked(self, cookie: str) -> bool:
         if not cookie.isalnum():
             return False
@@ -93,20 +93,20 @@ class OldEngines:
             return bool(self._client().send("EXISTS", key))
         return bool(self._cache.get(key))
 
-    @_also_in_async_views
+    @also_in_async_views
     def mark(self, cookie: str, seconds: int) -> None:
         if self._row(cookie):
             self._client().send("SETEX", MARKER_PREFIX + cookie, seconds, 1)
         else:
             self._cache.set(MARKER_PREFIX + cookie, 1, seconds)
 
-    @_also_in_async_views
+    @also_in_async_views
     def may_roll_back(self, cookie: str) -> bool:
         if self._table is None or not connections[self._table.db].in_atomic_block:
             return False
         return bool(self._row(cookie))
 
-    @_also_in_async_views
+    @also_in_async_views
     def delete(self, cookie: str) -> None:
         if not cookie.isalnum():
             return

@@ -8,6 +8,7 @@ from django.db.models.signals import post_save
 
 from .._clock import monotonic
 from .._errors import Error, warn
+from .._history import PASSWORD_CHANGED
 from .._redis_py import CLIENT_ERRORS
 from .._updates import request_sessions
 from ._session import NewPassword, SessionStore
@@ -27,7 +28,8 @@ def _end_other_devices(user: str) -> None:
     own = next((each for each in request_sessions(user)
                 if isinstance(each, SessionStore) and each._core.can_send_cookie), None)
     try:
-        cloakroom().end_all_devices(user, keep=None if own is None else own._core.token)
+        cloakroom().end_all_devices(user, keep=None if own is None else own._core.token,
+                                    reason=PASSWORD_CHANGED)
     except _STORE_ERRORS as error:
         # A warning is enough, because Django itself rejects sessions with the old password hash.
         warn("Cannot end a user's other sessions after a password change", error)

@@ -65,6 +65,8 @@ def _begin(request: Any) -> tuple[RequestState, PresentedTokens | None]:
 def _end(state: RequestState, presented: PresentedTokens | None, response: Any) -> None:
     state.is_shared = False
     state.request = None
+    if state.timer:
+        state.timer.cancel()
     if not presented:
         return
     if response is not None and response.streaming:

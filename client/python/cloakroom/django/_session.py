@@ -5,12 +5,13 @@ A visitor's `auth.login` replaces the session key twice, and either reply can be
 1. Django calls `cycle_key`, which renews the session while it is still anonymous. If another user
    was logged in, it calls `flush` instead.
 2. Django puts the user into the data and sends its signal. That reaches `_login`, which logs in.
+
+An impersonation begins and ends with `auth.login` too. There `flush` keeps the stored session, and
+`_login` switches its user.
 """
 
-import contextlib
 import copy
 import functools
-import sys
 from collections.abc import Callable, Coroutine
 from datetime import datetime
 from typing import Any, Concatenate, NamedTuple
@@ -23,6 +24,7 @@ from django.contrib.sessions.backends.base import CreateError, SessionBase, Upda
 from django.contrib.sessions.exceptions import SessionInterrupted
 from django.utils.module_loading import import_string
 
+from .._activity import ORDINARY, PASSIVE
 from .._binding import GUEST, DeviceCheck
 from .._calls import Cloakroom
 from .._checker import Audit
@@ -31,19 +33,24 @@ from .._compat import pickles
 from .._context import Context, shared
 from .._core import RequestSession
 from .._devices import Devices, device_meta
-from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit
+from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch
+from .._history import PASSWORD_CHANGED, REPLACED_BY_LOGIN
+from .._impersonation import WatchesImpersonator
 from .._lifetimes import Lifetime
 from .._state import SUPERSEDED
+from .._timer import extend_in_time
 from .._updates import register_session
 from .._wire import P, Plan, T
 from ._audit import audit
+from ._callers import GET_USER, LOGIN, auth_caller, is_called_by_hijack
 from ._old import EXPIRY, storable
 from ._requests import header_finder
 from ._settings import configured, device_settings, option
 from ._visit import RequestState
 
 _ENDED = "The session has ended during the request."
-_REFUSALS = SessionLimit, Blocked, Revoked, CookieNotSendable
+_REFUSALS = SessionLimit, Blocked, Revoked, CookieNotSendable, UserMismatch
+_WHY_FLUSHED = {LOGIN: REPLACED_BY_LOGIN, GET_USER: PASSWORD_CHANGED}
 
 pickles.register_old_names(RequestState)
 
@@ -76,14 +83,6 @@ def _refresh(cache: Data, before: Data, now: Data) -> bool:
     return untouched != changed
 
 
-def _caller_loads_user() -> bool:
-    """Whether Django is calling because it has found a hash from a previous SECRET_KEY. That may
-    happen in a streamed body, and is no login, so the session key can stay."""
-    caller = sys._getframe(2)
-    return (caller.f_globals.get("__name__") == auth.__name__
-            and caller.f_code.co_name in ("get_user", "aget_user"))
-
-
 def _async(method: Callable[Concatenate[Any, P], T]
            ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
     """Wraps a method as a coroutine that runs in a thread, like Django's async cache methods."""
@@ -100,10 +99,12 @@ class NewPassword(NamedTuple):
     database: str
 
 
-class SessionStore(Devices, SessionBase):  # type: ignore[misc]
+class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[misc]
     _session_key: str | None
     _session_cache: Data
     _new_password: NewPassword | None = None
+    _async_caller = ""  # The `auth_caller` of an async method, while it runs in a thread.
+    _is_flush_pending = False  # Whether `flush` has left the stored session to `_login`.
 
     def __init__(self, session_key: str | None = None) -> None:
         if type(self) is SessionStore:
@@ -143,7 +144,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         is_refused_socket = core.refused_token and not core.can_send_cookie
         drops_changes = not core.token and (core.is_known_late or is_refused_socket)
         if has_pending_login or drops_changes:
-            return core.next_token(core.store.user_of(data))
+            return core.pending_token(data)
         return self._session_key
 
     def load(self) -> Data:
@@ -156,6 +157,9 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     def _open(self, key: str) -> Data:
         data = self._client._run(self._core.open(key))
+        state = self._core.context
+        if isinstance(state, RequestState) and state.awaits_save and not state.timer:
+            state.timer = extend_in_time(self._core, self._client)
         if self._core.token != key:
             self._session_key = self._core.token
         return _native(data)
@@ -185,10 +189,15 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         return data
 
     def exists(self, session_key: str | None) -> bool:
+        return self._peek(session_key).token is not None
+
+    def _peek(self, session_key: str | None) -> RequestSession:
+        """Reads a session into a core of its own, without extending it."""
         other = self._new_core()
+        other.activity = PASSIVE
         if session_key:
-            self._client._run(other.open(session_key, touch=False))
-        return other.token is not None
+            self._client._run(other.open(session_key))
+        return other
 
     def create(self) -> None:
         self._core.require_cookie()
@@ -231,13 +240,32 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             self._client._run(core.destroy(key))
 
     def flush(self) -> None:
-        self.delete()
-        self._drop()
+        caller = self._async_caller or auth_caller()
+        if caller == LOGIN and self._may_switch():
+            self._flush_for_switch()
+        else:
+            self._end(_WHY_FLUSHED.get(caller))
+
+    async def aflush(self) -> None:
+        await self._in_thread(self.flush, auth_caller())
 
     async def acycle_key(self) -> None:
-        tolerated = (CookieNotSendable,) if _caller_loads_user() else ()
-        with contextlib.suppress(*tolerated):
-            await sync_to_async(self.cycle_key)()
+        await self._in_thread(self.cycle_key, auth_caller())
+
+    async def _in_thread(self, method: Callable[[], None], caller: str) -> None:
+        self._async_caller = caller
+        try:
+            await sync_to_async(method)()
+        finally:
+            self._async_caller = ""
+
+    def _end(self, detail: str | None) -> None:
+        """Ends the session. The history gets `detail` if Django, not the user, has logged out."""
+        users_token = self._core.user and self._core.token
+        self.delete()
+        self._drop()
+        if users_token and detail:
+            self._client._run(self._core.store.explain(users_token, detail))
 
     def cycle_key(self) -> None:
         # `update_session_auth_hash` calls this after a password change, which is a login.
@@ -249,7 +277,9 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         try:
             self._replace_key(self._core.renew)
         except CookieNotSendable:
-            if not _caller_loads_user():
+            # Django also calls this when it finds a hash from a previous SECRET_KEY. That may
+            # happen in a streamed body, and is no login, so the session key can stay.
+            if (self._async_caller or auth_caller()) != GET_USER:
                 raise
 
     def reauth(self) -> None:
@@ -292,10 +322,10 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         return value
 
     # Async variants. From Django 5.1 on, the base class adds load, exists, create, save and delete.
-    aflush = _async(flush)
     areauth = _async(reauth)
     aincrement = _async(increment)
     abegin_login = _async(Devices.begin_login)
+    aends_in = _async(Devices.ends_in)
     adevices = _async(Devices.devices)
     aend_device = _async(Devices.end_device)
     aend_other_devices = _async(Devices.end_other_devices)
@@ -358,13 +388,58 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def _login(self) -> None:
         """Saves a login. As in Django, a user who logs in again keeps the session key."""
         core = self._opened()
+        if self._is_switch():
+            return self._switch()
+        if self._is_flush_pending:
+            self._complete_flush()
         user = core.store.user_of(self._session)
         if not user:
             return
-        if user == core.user:
+        if user == core.user and not core.acting_as:
             self._write_django_session(core.log_in_keeping_token, revert=True)
         else:
             self._write_django_session(functools.partial(core.login, user), revert=True)
+
+    def _may_switch(self) -> bool:
+        """Whether the login that is about to flush the session can turn out to be a switch."""
+        core = self._opened()
+        has_key = core.store.impersonator in self._session
+        return bool(core.user and (has_key or core.returning_user or is_called_by_hijack()))
+
+    def _flush_for_switch(self) -> None:
+        """Empties the data, apart from the impersonator and his lifetime."""
+        kept = {key: self[key] for key in (self._core.store.impersonator, EXPIRY) if key in self}
+        self.clear()
+        self.update(kept)
+        self._is_flush_pending = True
+
+    def _complete_flush(self) -> None:
+        """The login is no switch, so the previous session ends, and none of its data stay."""
+        login = {key: value for key, value in self._session.items() if key != EXPIRY}
+        self._end(REPLACED_BY_LOGIN)
+        self.update(login)
+
+    def _is_switch(self) -> bool:
+        """Whether the login in the data begins or ends an impersonation. An employee's login ends
+        one unless it has checked his password, because Django's flush would remove the key."""
+        core = self._opened()
+        data = self._session
+        user = core.store.user_of(data)
+        if not user:
+            return False
+        if is_called_by_hijack() or core.names_switch(data, is_login=True):
+            return True
+        checked = getattr(core.context, "valid_passwords", ())
+        return user == core.returning_user and data.get(auth.SESSION_KEY) not in checked
+
+    def _switch(self) -> None:
+        replaces_data = self._is_flush_pending
+        self._is_flush_pending = False
+        try:
+            self._replace_key(functools.partial(self._core.switch_user,
+                                                replaces_data=replaces_data))
+        except (Blocked, Revoked, SessionLimit) as error:
+            raise SessionInterrupted(_ENDED) from error
 
     def _undo_login(self) -> None:
         """In Django, a request that ends with a server error logs nobody in.
@@ -391,6 +466,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self._apply_password_check(data)
         try:
             self._client._run(operation(data))
+            core.store.copy_impersonator(data, self._session)
         except Exception as error:
             if revert or isinstance(error, _REFUSALS):
                 self._session_cache = _native(core.stored())
@@ -423,15 +499,22 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         if self._opened().names_new_user(self._session):
             self._login()
 
+    def _core_for_asking(self) -> RequestSession:
+        is_unread = not hasattr(self, "_session_cache")
+        if is_unread and self._core.activity is ORDINARY:
+            return self._peek(self._session_key)
+        return self._opened()
+
     def _audit(self) -> Audit | None:
         return audit
 
     def _users_data(self) -> Data | None:
         data: Data = getattr(self, "_session_cache", {})
-        return data if self._core.store.user_of(data) == self._core.user else None
+        return data if self._core.store.user_of(data) == self._core.shown_user else None
 
     def _drop(self) -> None:
         self.clear()
         self._core.drop()
         self._session_key = None
         self._data_after_undo = None
+        self._is_flush_pending = False

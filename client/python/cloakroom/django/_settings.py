@@ -18,23 +18,30 @@ from django.core.signals import setting_changed
 from django.core.signing import JSONSerializer
 from django.utils.module_loading import import_string
 
+from .._activity import checked_predicate
 from .._bearer import checked
 from .._binding import DeviceOptions, device_options
 from .._calls import Cloakroom
-from .._codec import Codec, plain_json
+from .._codec import Codec, Data, plain_json
 from .._devices import Devices
 from .._errors import log
+from .._history import checked_label
+from .._impersonation import checked_key
 from .._migration import TakeOver, take_over_options
 from .._store import Store
 from .._tokens import TokenForm
 from .._updates import Rules
+from ._labels import label_in
 from ._old import EXPIRY, OldEngines
 
 _DEFAULTS: dict[str, Any] = {
     "CLIENT": None, "NAMESPACE": "django", "USER": auth.SESSION_KEY, "META": None,
     "BIND_TO_DEVICE": False, "RECORD_ADDRESSES": False, "BEARER": False,
+    "IMPERSONATOR": None, "PASSIVE": None, "LABEL": None,
     "TAKE_OVER": None, "SWITCHED_AT": None, "KEEP_OLD": False,
 }
+_HIJACK_KEY = "hijack_history"
+_RESERVED = auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY, EXPIRY
 # Django's own form, because sites keep keys in columns of that width, which may ignore case. The
 # keys in one slot have about 150 random bits.
 _KEYS = TokenForm(string.ascii_lowercase + string.digits, 32)
@@ -106,21 +113,35 @@ def _codec() -> Codec:
     return Codec(dumps, serializer.loads, plain_json if is_json else None, "latin-1")
 
 
+def _label(data: Data) -> str:
+    return label_in(option("LABEL"), data)
+
+
+def _store(codec: Codec) -> Store:
+    try:
+        checked_predicate(option("PASSIVE"), "PASSIVE")
+        checked_label(option("LABEL"), "LABEL")
+        impersonator = checked_key(option("IMPERSONATOR"), [option("USER"), *_RESERVED],
+                                   "IMPERSONATOR")
+    except (TypeError, ValueError) as error:
+        raise ImproperlyConfigured(f"In CLOAKROOM, {error}") from None
+    return Store(option("NAMESPACE"), option("USER"), codec, _secret_key, tokens=_KEYS,
+                 impersonator=impersonator, plugin_keys=[_HIJACK_KEY], label=_label)
+
+
 @functools.cache
 def configured() -> tuple[Cloakroom, Store, TakeOver | None]:
     if unknown := getattr(settings, "CLOAKROOM", {}).keys() - _DEFAULTS.keys():
         raise ImproperlyConfigured(f"CLOAKROOM has no option {min(unknown)}: {list(_DEFAULTS)}")
     take_over = _take_over()
-    codec = _codec()
+    store = _store(_codec())
     # Log the warnings here, since `manage.py check` shows them only if the app is installed.
     if apps.ready and not apps.is_installed("cloakroom.django"):
         for warning in _check_namespace():
             if not warning.is_silenced():
                 log().warning("%s %s", warning.msg, warning.hint)
     client = Cloakroom(_redis_client(), option("NAMESPACE"))
-    store = Store(client.namespace, option("USER"), codec, _secret_key, tokens=_KEYS)
-    reserved = auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY, EXPIRY
-    client._rules = Rules(store, reserved,
+    client._rules = Rules(store, _RESERVED,
                           reads_prolong=lambda: bool(settings.SESSION_SAVE_EVERY_REQUEST))
     return client, store, take_over
 

@@ -7,6 +7,7 @@ later `check_password` runs. A hash of unknown age, as from a cache, restarts no
 
 import contextlib
 import functools
+import threading
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -28,10 +29,13 @@ class RequestState(Context):
     hashes: tuple[tuple[object, float], ...] = ()  # Each fetched hash, with its `query_began`.
     # For each user, when the password that this request knows was still valid.
     valid_passwords: Mapping[str, float] = {}
+    awaits_save = False  # Whether only the save can tell that the request is not passive.
+    timer: threading.Timer | None = None  # Extends the session if such a request is slow.
 
     def __getstate__(self) -> dict[str, Any]:
         """Copies and pickles of a session contain neither the request nor a hash."""
-        return {key: value for key, value in vars(self).items() if key not in ("request", "hashes")}
+        return {key: value for key, value in vars(self).items()
+                if key not in ("request", "hashes", "timer")}
 
     def fetched_at(self, encoded: object) -> float:
         """Compares by identity, because a later query for the same hash does not make it newer."""

@@ -9,14 +9,19 @@ import flask
 from flask import Flask, Request, Response, after_this_request, has_request_context
 from flask.sessions import SessionInterface, SessionMixin, session_json_serializer
 
+from .. import _activity
+from .._activity import ORDINARY, PASSIVE, UNDECIDED, Activity, checked_predicate
 from .._bearer import checked, with_token
 from .._binding import GUEST, DeviceCheck, DeviceOptions, device_options
 from .._calls import Cloakroom
+from .._compat.detection import SINCE_0_7
 from .._cookies import made_private, needs_secure
 from .._core import RequestSession
 from .._devices import device_meta
 from .._errors import NoSession, RefreshPending, warn_of_dropped_save
 from .._format import EXPIRES
+from .._history import Label, checked_label
+from .._impersonation import checked_key
 from .._migration import TakeOver, take_over_options
 from .._presented import PresentedTokens
 from .._socket_access import SocketAccess
@@ -26,13 +31,16 @@ from .._updates import Rules
 from .._wire import Client
 from ._device import ANSWER, PENDING, contents, intercept_requests, is_socket
 from ._json import codec
-from ._login import SOCKET_SESSION, RememberMe, remember_me_of
+from ._login import SOCKET_SESSION, RememberMe, label_in, remember_me_of
 from ._old import FlaskSessionKeys
+from ._passive import await_view
 from ._session import REMEMBER, CloakroomSession, lifetime
 
 # Flask-SocketIO opens the session for each event, always with the environ of the handshake.
 _SOCKET_ACCESS = "cloakroom.socket_access"
 _RESERVED = "_user_id", "_id", "_permanent", "_remember", REMEMBER
+# The methods that sites override, so that a request does not extend a session of Flask-Session.
+_SAVE_METHODS = "save_session", "should_set_cookie", "should_set_storage"
 
 
 def _reads_prolong() -> bool:
@@ -69,6 +77,10 @@ class CloakroomInterface(SessionInterface):
                       `report_only`, `max_age`, `path`, `cookie` and `allowed_refresh_initiators`
     record_addresses  lets a session keep the recent values of the meta `ip`
     bearer            lets clients other than browsers exchange the id in headers
+    impersonator      the key of the session that names an employee while he acts as its user
+    passive           a function of the request that tells whether it is passive
+    label             what operators see beside a user's id: an attribute or a function of
+                      Flask-Login's user, or else a key or a function of the session
     take_over         migrates the sessions of Flask-Session: `since` is the time of the switch, and
                       `keep` leaves their keys to old workers. `switched_at` and `keep_old` are
                       their older names
@@ -80,15 +92,23 @@ class CloakroomInterface(SessionInterface):
                  skip: Callable[[Request], object] | None = None,
                  bind_to_device: bool | Mapping[str, Any] = False, record_addresses: bool = False,
                  bearer: bool = False, take_over: Mapping[str, Any] | None = None,
-                 switched_at: datetime | None = None, keep_old: bool = False) -> None:
+                 switched_at: datetime | None = None, keep_old: bool = False,
+                 impersonator: str | None = None,
+                 passive: Callable[[Request], object] | None = None,
+                 label: Label | None = None) -> None:
         self.cloakroom = Cloakroom(client, namespace)
         self._meta = meta or (lambda request: device_meta(request.environ))
         self._remember_cookie = remember_cookie
         self._skip = skip
+        self._passive = checked_predicate(passive)
+        self._may_skip_save = any(getattr(type(self), name) is not getattr(CloakroomInterface, name)
+                                  for name in _SAVE_METHODS)
         self._accepts_bearer = checked(bearer)
         self._id_headers = ["Cookie", "Authorization"] if bearer else ["Cookie"]
         self._switched_at, self._keep_old = take_over_options(take_over, switched_at, keep_old)
-        self._store = Store(namespace, user, codec(serializer), _secret_key, [EXPIRES])
+        self._store = Store(namespace, user, codec(serializer), _secret_key, [EXPIRES],
+                            impersonator=checked_key(impersonator, [user, *_RESERVED]),
+                            label=functools.partial(label_in, checked_label(label)))
         self.cloakroom._rules = Rules(self._store, _RESERVED, reads_prolong=_reads_prolong)
         self._device_options = device_options(bind_to_device, record_addresses)
         if bind_to_device is not False:
@@ -107,6 +127,8 @@ class CloakroomInterface(SessionInterface):
             device = self._check_device(app, request, core, self._device_options)
         session = self._read_session(app, request, core, request.cookies.get(name))
         session._device = device
+        if core.activity is UNDECIDED:
+            await_view(request, core, self.cloakroom, self._awaits_save())
         if core.socket_access:
             setattr(request, SOCKET_SESSION, session)
         if hasattr(app, "login_manager") and has_request_context():
@@ -126,7 +148,17 @@ class CloakroomInterface(SessionInterface):
         core = RequestSession(self._store, functools.partial(lifetime, app), take_over=take_over,
                               reads_prolong=app.config["SESSION_REFRESH_EACH_REQUEST"])
         core.meta = self._meta(request)
+        core.activity = self._activity(request)
         return core
+
+    def _activity(self, request: Request) -> Activity:
+        if self._passive and self._passive(request):
+            return PASSIVE
+        return UNDECIDED if _activity.has_passive_views or self._awaits_save() else ORDINARY
+
+    def _awaits_save(self) -> bool:
+        """Whether only the save can tell that a request is ordinary."""
+        return self._may_skip_save and self._store.server.has(SINCE_0_7)
 
     def _read_session(self, app: Flask, request: Request, core: RequestSession,
                       cookie: str | None) -> CloakroomSession:
@@ -160,6 +192,16 @@ class CloakroomInterface(SessionInterface):
         """Flask-Session's name for `session.renew()`."""
         session.renew()
 
+    def should_set_storage(self, app: Flask, session: SessionMixin) -> bool:
+        """As in Flask-Session, a subclass can return False for a request that is no activity."""
+        return bool(session.modified or app.config["SESSION_REFRESH_EACH_REQUEST"])
+
+    def _declines_extension(self, app: Flask, session: SessionMixin) -> bool:
+        """Whether a subclass refuses an extension that this class would make."""
+        base = CloakroomInterface
+        return any(getattr(base, name)(self, app, session) and not getattr(self, name)(app, session)
+                   for name in ("should_set_cookie", "should_set_storage"))
+
     def get_expiration_time(self, app: Flask, session: SessionMixin) -> datetime | None:
         if not session.permanent and REMEMBER not in session:
             return None
@@ -172,11 +214,15 @@ class CloakroomInterface(SessionInterface):
         if session.accessed or session.modified:
             _vary(response, self._id_headers)
         session._response = response
+        core = session._core
+        if core.activity is UNDECIDED:
+            core.decide(PASSIVE if self._declines_extension(app, session) else ORDINARY)
         try:
-            self._save(app, session)
+            if not session._stays_passive():
+                self._save(app, session)
         finally:  # Even after an error, the id may have changed, or be unknown after a lost reply.
             self._send_id(app, session, response)
-        session._core.end_headers()
+        core.end_headers()
 
     def _save(self, app: Flask, session: CloakroomSession) -> None:
         core = session._core
@@ -187,6 +233,8 @@ class CloakroomInterface(SessionInterface):
             if session._is_worth_storing() and not has_failed:
                 force = session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"]
                 session._commit(force=force, is_unassigned=session._is_unassigned)
+            if core.due_within_s is not None:
+                self.cloakroom._run(core.extend())
             if core.has_two_ids:
                 self.cloakroom._run(core.settle_cookie())
         except NoSession:

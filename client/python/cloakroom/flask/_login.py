@@ -13,8 +13,10 @@ import flask
 from itsdangerous import want_bytes
 
 from .. import _markers
+from .._activity import PASSIVE
 from .._codec import Data
 from .._errors import Blocked, Revoked, SessionLimit
+from .._history import Label, label_of
 from .._state import ENDED
 from ._session import REMEMBER, CloakroomSession, seconds
 
@@ -101,6 +103,8 @@ class RememberMe:
         return data
 
     def new_fresh_cookie(self) -> str | None:
+        if self._session._core.activity is PASSIVE:
+            return None
         if not _needs_fresh_cookie(self._session) or not self._session.get("_fresh"):
             return None
         value = self._fresh_value(self._config["SECRET_KEY"])
@@ -109,6 +113,10 @@ class RememberMe:
     def before_response(self, response: Any) -> Any:
         """Runs before Flask-Login sets or deletes its "remember me" cookie."""
         session = self._session
+        is_impersonating = session._core.acting_as and "_user_id" in session
+        if is_impersonating or session._stays_passive():
+            self._leave_remember_cookie()
+            return response
         self._apply_remember_flag()
         if REMEMBER in session and "_user_id" not in session:
             del session[REMEMBER]
@@ -120,11 +128,40 @@ class RememberMe:
             session["_remember"] = None
         return response
 
+    def _leave_remember_cookie(self) -> None:
+        if self._refreshes() or "_remember" in self._session:
+            self._session["_remember"] = None
+
+    def confirmed(self) -> None:
+        """On a customer's pages, `confirm_login` has checked no password of the impersonator."""
+        session = self._session
+        if session._core.acting_as:
+            session._logging_in = False
+            session.reauth()
+        else:
+            self.logged_in()
+
+    def _switch(self) -> None:
+        """Stores a `login_user` that begins or ends an impersonation. It checks no password, so it
+        neither makes the login fresh nor changes whether the browser is remembered."""
+        session = self._session
+        stored = session._core.stored()
+        if not stored.get("_fresh") or self._browser_has_restarted:
+            session["_fresh"] = False
+        session.pop(REMEMBER, None)
+        if REMEMBER in stored:
+            session[REMEMBER] = stored[REMEMBER]
+        self._leave_remember_cookie()
+        session._login()
+
     def logged_in(self) -> None:
         """Stores the login within `login_user`, where the view can still catch a refusal."""
         session = self._session
+        if session._core.names_switch(session, is_login=True):
+            return self._switch()
         had_restarted = self._browser_has_restarted
-        if session._core.names_new_user(session) and session.get("_remember") != "set":
+        is_new_user = session._core.names_new_user(session) or session._core.acting_as
+        if is_new_user and session.get("_remember") != "set":
             session.pop(REMEMBER, None)  # A new user does not inherit "remember me".
         self._apply_remember_flag()
         self._browser_has_restarted = False
@@ -197,7 +234,7 @@ class RememberMe:
         """An automatic login must not overwrite the cookie of a login that has just happened."""
         session = self._session
         core = session._opened()
-        if not core.can_send_cookie or session.wrong_device:
+        if not core.can_send_cookie or session.wrong_device or core.activity is PASSIVE:
             return False
         is_late = session._client._run(core.cookie_was_replaced())
         return not is_late
@@ -274,6 +311,20 @@ class RememberMe:
                         f"fresh login {self._session._core.token}".encode(), "sha256").hexdigest()
 
 
+def label_in(option: Label | None, data: Data) -> str:
+    """Applies the option `label` to Flask-Login's user, or without one to the data."""
+    return label_of(option, lambda: _user_in(data))
+
+
+def _user_in(data: Data) -> object:
+    manager = getattr(flask.current_app, "login_manager", None)
+    if manager is None or "_user_id" not in data:
+        return data
+    user = flask.g.get("_login_user")
+    is_loaded = user is not None and getattr(user, manager.id_attribute, str)() == data["_user_id"]
+    return user if is_loaded else manager._user_callback(data["_user_id"])
+
+
 def remember_me_of(session: object) -> RememberMe | None:
     found = getattr(session, "_remember_me", None)
     return found if isinstance(found, RememberMe) else None
@@ -305,7 +356,7 @@ def _load_remembered_user(manager: Any, cookie: str) -> object:
 with contextlib.suppress(ImportError, RuntimeError, AttributeError):
     import flask_login
     _connect(flask_login.user_logged_in, RememberMe.logged_in)
-    _connect(flask_login.user_login_confirmed, RememberMe.logged_in)
+    _connect(flask_login.user_login_confirmed, RememberMe.confirmed)
     _connect(flask_login.user_logged_out, RememberMe.logged_out)
     flask_login.user_logged_out.connect(_log_out_socket)
     _connect(flask_login.user_accessed, RememberMe.log_in_with_old_cookie)

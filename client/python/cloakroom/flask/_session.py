@@ -9,18 +9,21 @@ from flask import Flask, Request, Response, g, has_app_context
 from flask.sessions import SecureCookieSession
 
 from .. import _clock
+from .._activity import PASSIVE
 from .._calls import Cloakroom
 from .._codec import Data
 from .._cookies import BROWSER_AGE_MAX_S, is_shared
 from .._core import RequestSession
 from .._devices import Devices
-from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit
+from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch
 from .._format import EXPIRES
+from .._impersonation import WatchesImpersonator
 from .._state import ENDED, NEW
 from .._updates import register_session
 from .._wire import Plan
 
 REMEMBER = "_remember_seconds"  # Flask-Login's key for the "remember me" duration.
+_REFUSALS = SessionLimit, Blocked, Revoked, CookieNotSendable, UserMismatch
 
 
 def seconds(duration: timedelta | float) -> int:
@@ -39,7 +42,7 @@ class LoginState(Protocol):
     def storable(self, data: Data) -> Data: ...
 
 
-class CloakroomSession(Devices, SecureCookieSession):
+class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
     """The type of `flask.session` when CloakroomInterface is in use."""
 
     # When the user's credentials were read (`User.at`). The login then raises Revoked if the user
@@ -100,7 +103,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         """The session id for the response's cookie. A login, `renew` or `clear` may change it."""
         core = self._opened()
         if core.token is None or self._logging_in or core.names_new_user(self):
-            return core.next_token(core.store.user_of(self))
+            return core.pending_token(self)
         return core.token
 
     def renew(self) -> None:
@@ -143,11 +146,24 @@ class CloakroomSession(Devices, SecureCookieSession):
     def _is_unassigned(self, key: str) -> bool:
         return key in self._loaded and dict.get(self, key) is self._loaded[key]
 
+    def _stays_passive(self) -> bool:
+        """Whether the request is passive, and the application has changed nothing. What Flask-Login
+        changes on its own does not count."""
+        if self._core.activity is not PASSIVE:
+            return False
+        if not self._is_worth_storing():
+            return True
+        stored = self._core.stored()
+        own_keys = (EXPIRES, "_fresh", REMEMBER) if self._remember_me else (EXPIRES,)
+        data = {key: value for key, value in self._data().items() if key not in own_keys}
+        return not self._core.has_changed(data | {key: stored[key] for key in own_keys
+                                                  if key in stored})
+
     def _commit(self, *, force: bool = False,
                 is_unassigned: Callable[[str], bool] | None = None) -> None:
         commit = functools.partial(self._core.commit, force=force, is_unassigned=is_unassigned)
         self._write_flask_session(commit, new_cookie=self._core.names_new_user(self),
-                                  revert_on=(SessionLimit, Blocked, Revoked, CookieNotSendable))
+                                  revert_on=_REFUSALS)
 
     def _login(self) -> None:
         """Saves a login. Replaces the id even if the option `user` finds no user."""
@@ -155,7 +171,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         self._logging_in = False
         user = core.store.user_of(self)
         if user:
-            self._replace_id(functools.partial(core.login, user))
+            self._replace_id(core.change_user)
             return
         was_visitor = "_user_id" not in core.stored()
         core.ignore_request_cookie()
@@ -172,6 +188,8 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def _logout(self) -> None:
         """Saves a logout by Flask-Login, which has removed its keys and leaves the others."""
+        if self._core.can_send_cookie and self._core.changes_impersonator(self):
+            return  # A switch may follow. If not, the request's last save stores the logout.
         try:
             if not self._core.store.user_of(self):
                 self._write_flask_session(self._core.log_out)
@@ -210,6 +228,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         except revert_on:
             self._discard_changes()
             raise
+        core.store.copy_impersonator(data, self)
         # Extend the cookie only now that a write has confirmed that its token is still valid.
         self._expires = expires
 
@@ -258,7 +277,10 @@ class CloakroomSession(Devices, SecureCookieSession):
             self._commit()
 
     def _users_data(self) -> Data | None:
-        return self if self._core.store.user_of(self) == self._core.user else None
+        return self if self._core.store.user_of(self) == self._core.shown_user else None
+
+    def _cookie_end(self) -> int | None:
+        return self._expires
 
     def _logs_in_by_data(self) -> bool:
         return self._remember_me is None

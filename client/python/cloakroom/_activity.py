@@ -1,0 +1,42 @@
+"""Tells passive requests from ordinary ones: the rule "a passive request extends nothing".
+
+A session is often read before the framework has found the request's view, which may be passive.
+That read then leaves the extension out, and the adapter makes up for it once it knows the view.
+"""
+
+import enum
+from typing import Any, TypeVar
+
+View = TypeVar("View")
+
+_MARK = "cloakroom_passive"
+
+
+class Activity(enum.Enum):
+    ORDINARY = "ordinary"  # Reading extends the session. Any request that writes becomes ordinary.
+    PASSIVE = "passive"
+    UNDECIDED = "undecided"
+
+
+ORDINARY, PASSIVE, UNDECIDED = Activity.ORDINARY, Activity.PASSIVE, Activity.UNDECIDED
+
+has_passive_views = False  # Without any, no request needs to be undecided.
+
+
+def passive(view: View) -> View:
+    """Marks a view whose requests extend neither the session nor its cookie, unless they change the
+    session."""
+    global has_passive_views
+    has_passive_views = True
+    setattr(view, _MARK, True)
+    return view
+
+
+def activity_of(view: object) -> Activity:
+    return PASSIVE if getattr(view, _MARK, False) is True else ORDINARY
+
+
+def checked_predicate(option: Any, name: str = "passive") -> Any:
+    if option is not None and not callable(option):
+        raise TypeError(f"{name} must be a function of the request, not {option!r}")
+    return option

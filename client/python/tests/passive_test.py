@@ -1,0 +1,240 @@
+"""Tests of passive requests beyond those in tests/stores: views that are known only after the read,
+and the ways in which the usual stores leave a session unextended."""
+
+import asyncio
+import unittest
+from unittest import mock
+
+import fastapi
+import flask_login
+from clients import ClockCase, example
+from django.conf import settings
+from django.contrib.auth.decorators import login_required
+from django.contrib.sessions.middleware import SessionMiddleware
+from django.http import HttpResponse, JsonResponse
+from django.test import AsyncClient, override_settings
+from django.urls import path
+from django_site import ANA, DjangoCase, urlpatterns
+from flask import request, session
+from flask_site import FlaskCase, User, who
+from on_disk import wait_for
+
+import cloakroom.asgi
+from cloakroom.flask import CloakroomInterface
+
+
+def reading_middleware(get_response):
+    return lambda request: (bool(request.user), get_response(request))[1]
+
+
+class SkippingMiddleware(SessionMiddleware):
+    def process_response(self, request, response):
+        return response if "poll" in request.GET else super().process_response(request, response)
+
+
+class DjangoTest(ClockCase, DjangoCase):
+    def setUp(self):
+        super().setUp()
+        views = {"JsonResponse": JsonResponse, "HttpResponse": HttpResponse,
+                 "login_required": login_required, "__name__": __name__}
+        exec(example("frameworks/django.md", "Passive requests"), views)
+        routes = [path(name, views[name]) for name in ("time_left", "stay")]
+        self.enterContext(override_settings(
+            ROOT_URLCONF=type("Urls", (), {"urlpatterns": [*urlpatterns, *routes]}),
+            MIDDLEWARE=[*settings.MIDDLEWARE, f"{__name__}.reading_middleware"]))
+
+    def check_polls_and_pages(self):
+        self.log_in()
+        before = self.last_use(ANA.pk)
+        self.advance(600)
+        response = self.browser.get("/time_left")
+        self.assertEqual((response.cookies, response["Vary"]), ({}, "Cookie"))
+        self.assertEqual(self.last_use(ANA.pk), before)
+        self.assertGreater(self.visit(lambda _: self.last_use(ANA.pk)), before)
+        return response.json()["seconds"]
+
+    def test_view_is_passive_although_middleware_reads_the_session_first(self):
+        self.assertAlmostEqual(self.check_polls_and_pages(), 3000, delta=60)
+        with self.commands() as sent:
+            self.assert_sees(ANA, None)
+        self.assertEqual(len(sent), 1)
+
+    @override_settings(SESSION_SAVE_EVERY_REQUEST=True)
+    def test_passive_view_is_not_saved_with_every_request(self):
+        self.check_polls_and_pages()
+
+    def test_older_server_refuses_only_one_command(self):
+        self.enterContext(mock.patch.object(self.tap, "unknown_option", b"WITHTTL"))
+        self.check_polls_and_pages()
+        with self.commands() as sent:
+            self.browser.get("/time_left")
+        self.assertEqual(len(sent), 2)
+
+    def test_request_without_a_view_is_ordinary(self):
+        self.log_in()
+        self.advance(600)
+        with self.assertLogs("django.request"):
+            self.browser.get("/missing")
+        self.assertGreater(self.last_use(ANA.pk), 500_000)
+
+    def test_asgi_handler_tells_the_views_apart(self):
+        self.log_in()
+        browser = AsyncClient()
+        browser.cookies = self.browser.cookies
+        self.advance(600)
+        for url, is_used in (("/time_left", False), ("/stay", True)):
+            asyncio.run(browser.get(url))
+            self.assertEqual(self.last_use(ANA.pk) > 500_000, is_used)
+
+    @override_settings(SESSION_COOKIE_AGE=900)
+    def test_session_ends_when_django_would_expire_it_and_staying_extends_that(self):
+        self.log_in()
+        with mock.patch("cloakroom._clock.advanced_s", 600):
+            self.assertAlmostEqual(self.browser.get("/time_left").json()["seconds"], 300, delta=60)
+            self.browser.get("/stay")
+            self.assertAlmostEqual(self.browser.get("/time_left").json()["seconds"], 900, delta=60)
+
+    def test_asking_outside_of_a_request_extends_nothing(self):
+        self.log_in()
+        self.advance(600)
+        self.assertAlmostEqual(self.browser.session.ends_in(), 3000, delta=60)
+
+    def test_middleware_that_skips_the_save_extends_nothing_as_with_the_db_engine(self):
+        from django.contrib.sessions.models import Session
+        self.enterContext(override_settings(
+            SESSION_SAVE_EVERY_REQUEST=True,
+            MIDDLEWARE=[f"{__name__}.SkippingMiddleware", *settings.MIDDLEWARE[1:]]))
+        for engine, use in (
+                ("django.contrib.sessions.backends.db",
+                 lambda: Session.objects.get(pk=self.key).expire_date),
+                ("cloakroom.django", lambda: self.last_use(ANA.pk))):
+            with self.subTest(engine), override_settings(SESSION_ENGINE=engine):
+                self.browser = type(self.browser)()
+                self.log_in()
+                before = use()
+                self.advance(600)
+                self.browser.get("/?poll", view=lambda _: HttpResponse())
+                self.assertEqual(use(), before)
+                self.assert_sees(ANA, None)
+                self.assertGreater(use(), before)
+        before = self.last_use(ANA.pk)
+        self.advance(3594)
+        self.visit(lambda _: wait_for(lambda: self.last_use(ANA.pk) > before))
+
+
+class FlaskTest(ClockCase, FlaskCase):
+    def setUp(self):
+        super().setUp()
+        exec(example("frameworks/flask.md", "Passive requests"),
+             {"app": self.app, "session": session})
+        self.app.before_request(lambda: who() and None)
+
+    def poll(self, url="/time-left", **headers):
+        cookies = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
+        return self.app.test_client(use_cookies=False).get(url, headers={"Cookie": cookies,
+                                                                         **headers})
+
+    def log_in(self, **options):
+        self.visit(lambda: flask_login.login_user(User("ana"), **options))
+
+    def test_passive_view_saves_no_bookkeeping_and_extends_no_cookie(self):
+        self.log_in(remember=True)
+        before = self.last_use("ana")
+        self.advance(600)
+        with mock.patch("cloakroom._clock.advanced_s", 30 * 86400):
+            # Flask-Login marks the login as stale if the address or the agent changes.
+            response = self.poll(**{"User-Agent": "another"})
+        self.assertAlmostEqual(response.json["seconds"], 3000, delta=60)
+        self.assertEqual((response.headers.getlist("Set-Cookie"), self.last_use("ana")),
+                         ([], before))
+        self.assertGreater(self.visit(lambda: self.last_use("ana")), before)
+        with self.commands() as sent:
+            self.visit(who)
+        self.assertEqual(len(sent), 1)
+
+    def test_remember_cookie_is_neither_renewed_nor_used(self):
+        self.configure(remember_cookie=True)
+        self.app.config["REMEMBER_COOKIE_REFRESH_EACH_REQUEST"] = True
+        self.log_in(remember=True)
+        for is_over in (False, True):
+            self.advance(2000)
+            response = self.poll()
+            self.assertEqual((response.json["seconds"] is None,
+                              response.headers.getlist("Set-Cookie")), (is_over, []))
+        self.assertEqual(self.visit(who), "ana")
+
+    def test_subclass_that_skips_the_save_extends_nothing_as_with_flask_session(self):
+        from flask_session.sessions import RedisSessionInterface
+
+        def skipping(base, name):
+            def method(*args):
+                return "poll" not in request.args and getattr(base, name)(*args)
+            return type("Skipping", (base,), {name: method})
+
+        self.action = who
+        self.app.session_interface = skipping(RedisSessionInterface, "save_session")(
+            self.room.client.__class__(port=self.port), "usual:")
+        self.log_in()
+        self.advance(600)
+        self.poll("/?poll")
+        self.assertLess(self.client.ttl(f"usual:{self.cookies['session']}"), 31 * 86400 - 500)
+        for name in ("save_session", "should_set_cookie", "should_set_storage"):
+            self.app.session_interface = skipping(CloakroomInterface, name)(
+                self.client, self.room.namespace)
+            self.log_in()
+            self.visit(lambda: setattr(session, "permanent", True))
+            before = self.last_use("ana")
+            self.advance(600)
+            self.action = who
+            self.poll("/?poll")
+            self.assertEqual(self.last_use("ana"), before, name)
+            self.visit(who)
+            self.assertGreater(self.last_use("ana"), before, name)
+        before = self.last_use("ana")
+        self.advance(3594)
+        self.visit(lambda: wait_for(lambda: self.last_use("ana") > before))
+
+
+class AsgiTest(ClockCase, unittest.IsolatedAsyncioTestCase):
+    def setUp(self):
+        super().setUp()
+        self.app = fastapi.FastAPI()
+        self.app.add_middleware(cloakroom.asgi.SessionMiddleware, client=self.client,
+                                namespace=self.room.namespace, max_age=3600)
+        self.views = {"app": self.app, "Request": fastapi.Request}
+        exec(example("frameworks/fastapi.md", "Passive requests"), self.views)
+        opened = cloakroom.Sessions(self.client, self.room.namespace, max_age=3600).open(None)
+        opened.login("ana")
+        self.token = opened.id
+
+    async def get(self, url):
+        """Returns the response's header names and its body."""
+        sent = asyncio.Queue()
+        await self.app({"type": "http", "method": "GET", "path": url, "query_string": b"",
+                        "headers": [(b"cookie", f"session={self.token}".encode())]},
+                       asyncio.Future, sent.put)
+        return dict(sent.get_nowait()["headers"]).keys(), sent.get_nowait()["body"]
+
+    async def test_only_an_ordinary_endpoint_extends_the_session_and_its_cookie(self):
+        self.app.get("/ordinary")(lambda: None)
+        self.advance(600)
+        with mock.patch("cloakroom._clock.advanced_s", 600):
+            for url, is_used in (("/time-left", False), ("/ordinary", True)):
+                headers, _ = await self.get(url)
+                self.assertEqual((b"set-cookie" in headers, self.last_use("ana") > 500_000),
+                                 (is_used, is_used))
+
+    async def test_ordinary_endpoint_learns_the_end_after_its_own_extension(self):
+        @self.app.get("/stay")
+        async def stay(request: fastapi.Request):
+            return await request.session.ends_in()
+
+        self.advance(600)
+        self.assertAlmostEqual(int((await self.get("/stay"))[1]), 3600, delta=60)
+
+    async def test_failing_endpoint_extends_the_session_too(self):
+        self.app.get("/fail")(lambda: 1 / 0)
+        self.advance(600)
+        with self.assertRaises(ZeroDivisionError):
+            await self.get("/fail")
+        self.assertGreater(self.last_use("ana"), 500_000)
