@@ -7,6 +7,9 @@ namespace Cloakroom;
 /** One of a user's active sessions. Times are in Unix milliseconds. */
 final class Device
 {
+    /** The user whom the session's user impersonates, if any. */
+    public readonly ?string $actingAs;
+
     /**
      * @param string $handle names the session for endDevice(). It stays when the id changes, and is safe to show,
      *     because it logs nobody in.
@@ -24,5 +27,6 @@ final class Device
         public readonly bool $bound = false,
         public readonly array $addresses = [],
     ) {
+        $this->actingAs = ($meta['acting_as'] ?? '') === '' ? null : $meta['acting_as'];
     }
 }

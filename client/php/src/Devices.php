@@ -10,7 +10,10 @@ use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Update;
 use Cloakroom\Internal\Users;
 
-/** Methods that list and end a user's sessions. `$user` defaults to the logged-in user. */
+/**
+ * Methods that list and end a user's sessions. `$user` defaults to the logged-in user. The history and the audit log
+ * show the first 200 bytes of a `$reason`.
+ */
 trait Devices
 {
     /**
@@ -33,32 +36,38 @@ trait Devices
      */
     public function devices(string|int|null $user = null): array
     {
-        return self::devicesOf($this->current(), $user);
+        $session = $this->current();
+        $user = (string) ($user ?? $this->shownUser($session));
+        return $session->site->users()->devices($user, $user === $session->user ? $session->id : null);
     }
 
     /** Logs out one of the user's devices, and returns whether it was logged in. */
-    public function endDevice(string $handle, string|int|null $user = null): bool
+    public function endDevice(string $handle, string|int|null $user = null, ?string $reason = null): bool
     {
-        return $this->revoke($user, $handle) > 0;
+        return $this->revoke($user, $handle, $reason ?? Users::DEVICE_ENDED) > 0;
     }
 
     /** Logs out the user's other devices and the copies of this one's remember cookie. Returns the session count. */
-    public function endOtherDevices(): int
+    public function endOtherDevices(?string $reason = null): int
     {
+        $reason ??= Users::OTHERS_ENDED;
         $session = $this->current();
-        if ($session->user === '') {
-            return 0;
+        $user = $this->shownUser($session);
+        if ($user === '' || $user !== $session->user) {
+            // An impersonated session is none of the customer's devices.
+            return $this->revoke($user, handle: null, reason: $reason);
         }
-        $this->beforeRevoking($session->user);
+        $session->isPassive = false;
+        $this->beforeRevoking($user);
         $this->endCookieCopies();
         $session->hasEndedOthers = true;
-        return $session->site->users()->revokeOthers($session->user, $session->findHandle(), $session->id);
+        return $session->site->users()->revokeOthers($user, $session->findHandle(), $session->id, $reason);
     }
 
     /** Logs the user out everywhere, and returns the number of ended sessions. */
-    public function endAllDevices(string|int|null $user = null): int
+    public function endAllDevices(string|int|null $user = null, ?string $reason = null): int
     {
-        return $this->revoke($user, handle: null);
+        return $this->revoke($user, handle: null, reason: $reason ?? Users::ALL_ENDED);
     }
 
     /**
@@ -70,10 +79,11 @@ trait Devices
     public function updateAllDevices(array $set = [], array $remove = [], string|int|null $user = null): int
     {
         $session = $this->current();
-        $user = (string) ($user ?? $session->user);
+        $user = (string) ($user ?? $this->shownUser($session));
         $update = new Update($this->sessionKeys(), $session->site->codec, $set, $remove);
         [$count, $changes] = $update->run($session->site->users(), $user, $session->site->userOf(...));
         if ($changes && $user === $session->user) {
+            $changes = $session->record->actingAs === '' ? $changes : Update::removals($changes);
             $session->afterUpdate($changes);
             $this->afterUpdate($changes);
         }
@@ -84,11 +94,7 @@ trait Devices
     public function whyEnded(): ?Ended
     {
         $session = $this->current();
-        if ($session->cookieId === null) {
-            return null;
-        }
-        $reply = $session->site->call('WHY', $session->cookieId);
-        return $reply ? Users::endedOf($reply) : null;
+        return $session->cookieId === null ? null : $session->site->users()->why($session->cookieId);
     }
 
     /**
@@ -99,8 +105,22 @@ trait Devices
     public function endedDevices(string|int|null $user = null): array
     {
         $session = $this->current();
-        return $session->site->users()->ended((string) ($user ?? $session->user));
+        return $session->site->users()->ended((string) ($user ?? $this->shownUser($session)));
     }
+
+    /** Returns the seconds until the session ends, or null if there is none. This does not extend the session. */
+    public function endsIn(): ?int
+    {
+        $session = $this->current();
+        $seconds = $session->isStored() ? $session->site->users()->secondsLeft($session->id) : null;
+        return $seconds === null ? null : max(0, min($seconds, $this->ownEndsIn() ?? $seconds));
+    }
+
+    /** Returns the seconds until the store or the cookie ends the session, if that may come before the server does. */
+    abstract private function ownEndsIn(): ?int;
+
+    /** Returns whose devices a call means by default. During an impersonation, that may be the customer. */
+    abstract private function shownUser(Session $session): string;
 
     /** Returns the request's session, after saving any pending login. */
     abstract private function current(): Session;
@@ -122,18 +142,11 @@ trait Devices
     /** Empties the request's session data. */
     abstract private function clear(): void;
 
-    /** @return list<Device> */
-    private static function devicesOf(Session $session, string|int|null $user): array
-    {
-        $user = (string) ($user ?? $session->user);
-        return $session->site->users()->devices($user, $user === $session->user ? $session->id : null);
-    }
-
     /** Ends the user's session with this handle, or all of them. */
-    private function revoke(string|int|null $user, ?string $handle): int
+    private function revoke(string|int|null $user, ?string $handle, string $reason): int
     {
         $session = $this->current();
-        $user = (string) ($user ?? $session->user);
+        $user = (string) ($user ?? $this->shownUser($session));
         if ($user === '') {
             return 0;
         }
@@ -145,9 +158,10 @@ trait Devices
         if ($endsOwn) {
             $session->login()->beforeOwnEnd();
         }
-        $count = $session->site->users()->revoke($user, $handle === null ? ['ALL'] : ['HANDLE', 1, $handle]);
+        $count = $session->site->users()->revoke($user, $handle === null ? ['ALL'] : ['HANDLE', 1, $handle], $reason);
         if ($endsOwn) {
             $session->site->oldKeys?->delete($session->id);
+            $session->isPassive = false;
             $session->reset();
             $this->clear();
         }

@@ -6,6 +6,8 @@ namespace Cloakroom;
 
 use Cloakroom\DropIn\Fields;
 use Cloakroom\DropIn\Lock;
+use Cloakroom\DropIn\Passive;
+use Cloakroom\DropIn\Read;
 use Cloakroom\DropIn\Records;
 use Cloakroom\DropIn\RequestState;
 use Cloakroom\DropIn\SavePath;
@@ -15,6 +17,7 @@ use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\OldKeys;
 use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Update;
+use Cloakroom\Internal\Users;
 use Cloakroom\Native\AfterDestructors;
 use Cloakroom\Native\Caller;
 use Cloakroom\Native\SessionKeys;
@@ -26,6 +29,8 @@ use Cloakroom\Native\SessionKeys;
 final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTimestampHandlerInterface
 {
     private const FATAL_ERRORS = E_ERROR | E_PARSE | E_COMPILE_ERROR | E_USER_ERROR;
+    /** A later session_abort() undoes no extension, because another request may have relied on it meanwhile. */
+    private const UNDO_NANOSECONDS = 1e9;
 
     private static ?self $ofSavePath = null;
 
@@ -41,6 +46,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     private array $failure = [];
     private AfterDestructors $lastWrite;
     private bool $awaitsLastWrite = false;
+    private ?Passive $passive = null;
+    /** The session that session_start() has extended, until PHP saves or destroys it. */
+    private ?Read $extended = null;
 
     /**
      * @param \Redis|\Predis\Client|\Closure $redis the client, or a function that connects it at the first use
@@ -49,6 +57,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
      * @param Takeover|null $takeOver the options for migrating existing phpredis sessions
      * @param (\Closure(): array<string, string>)|null $meta returns device metadata, which extends or overrides `agent`
      *     and `ip`
+     * @param string|null $impersonator the key of `$_SESSION` that holds the employee while he impersonates the user
+     * @param string|(\Closure(array<mixed>): ?string)|null $label the key of the user's label in `$_SESSION`, or a
+     *     function that finds it
      */
     public function __construct(
         \Redis|\Predis\Client|\Closure $redis,
@@ -56,10 +67,18 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         string|\Closure|null $user = null,
         ?Takeover $takeOver = null,
         ?\Closure $meta = null,
+        ?string $impersonator = null,
+        string|\Closure|null $label = null,
     ) {
         $this->processStart = RequestStart::ofProcess();
         if (!\class_exists(Connection::class, autoload: false)) {
             self::loadClasses();
+        }
+        if ($impersonator !== null) {
+            SessionKeys::checkImpersonator($impersonator, $user);
+        }
+        if ($label !== null && $user === null) {
+            throw new \InvalidArgumentException('The option "label" needs the option "user"');
         }
         $connection = Connection::to($redis);
         $oldKeys = $takeOver === null ? null : new OldKeys(
@@ -70,7 +89,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             $namespace,
             error_log(...),
         );
-        $this->records = new Records($connection, $namespace, $user, $meta, $oldKeys);
+        $this->records = new Records($connection, $namespace, $user, $meta, $oldKeys, $impersonator, $label);
     }
 
     /** The handler that prepend.php registers. It takes its arguments from `session.save_path` when it is used. */
@@ -138,7 +157,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             }
             $request = $this->request();
             $isCalledByPhp = $this->inspectWrite($id, $data);
-            $request->write($id, $data, $isCalledByPhp ? $_SESSION : null);
+            if ($this->mustSave($id, $data)) {
+                $request->write($id, $data, $isCalledByPhp ? $_SESSION : null);
+            }
             return true;
         } catch (\Throwable $e) {
             $this->fail($id, $e);
@@ -150,6 +171,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         $request = $this->request();
         try {
             $isCalledByPhp = $this->inspectWrite($id, $data);
+            if (!$this->mustSave($id, $data)) {
+                return true;
+            }
             if ($isCalledByPhp && $request->needsWrite($id)) {
                 $request->write($id, $data, $_SESSION);
             } else {
@@ -163,6 +187,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
 
     public function destroy(#[\SensitiveParameter] string $id): bool
     {
+        $this->extended = null;
         try {
             $this->request()->destroy($id);
             return true;
@@ -178,12 +203,39 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             $this->releaseLock();
         }
         $this->request?->discardCopy();
+        $aborted = $this->extended;
+        $this->extended = null;
+        if ($aborted?->ttlMs !== null && hrtime(true) - $aborted->time < self::UNDO_NANOSECONDS) {
+            // With phpredis, a page that ends with session_abort() does not extend its session.
+            $this->records->undoExtension($aborted);
+        }
+        if ($this->start === null && !$this->awaitsLastWrite) {
+            // A worker that does not report its requests may serve another one at each session_start().
+            $this->passive = null;
+        }
         return true;
     }
 
     public function gc(int $max_lifetime): int
     {
         return 0;
+    }
+
+    /** Marks the request as passive, so that it extends nothing unless it writes. Call it before session_start(). */
+    public function passive(): void
+    {
+        $this->request();
+        if (session_status() === PHP_SESSION_ACTIVE && $this->passive === null) {
+            throw new \LogicException('Call passive() before session_start(), which extends the session');
+        }
+        $this->passive ??= new Passive();
+    }
+
+    /** Returns the seconds until the session ends, or null if there is none. This does not extend the session. */
+    public function endsIn(): ?int
+    {
+        $this->request();
+        return session_id() === '' ? null : $this->records->secondsLeft(session_id());
     }
 
     /**
@@ -199,7 +251,8 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     }
 
     /**
-     * Lists a user's sessions. In all device methods, `$user` defaults to the user of `$_SESSION`.
+     * Lists a user's sessions. In all device methods, `$user` defaults to the user of `$_SESSION`. The history and the
+     * audit log show the first 200 bytes of a `$reason`.
      *
      * @return list<Device> the user's sessions, most recently used first
      */
@@ -210,21 +263,22 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     }
 
     /** Logs out one of the user's devices, and returns whether it was logged in. */
-    public function endDevice(string $handle, string|int|null $user = null): bool
+    public function endDevice(string $handle, string|int|null $user = null, ?string $reason = null): bool
     {
-        return $this->request()->revoke($this->named($user), ['HANDLE', 1, $handle]) > 0;
+        $user = $this->named($user);
+        return $this->request()->revoke($user, ['HANDLE', 1, $handle], $reason ?? Users::DEVICE_ENDED) > 0;
     }
 
     /** Logs out the user's other devices, and returns the number of ended sessions. */
-    public function endOtherDevices(): int
+    public function endOtherDevices(?string $reason = null): int
     {
-        return $this->request()->revokeOthers($this->named(), session_id());
+        return $this->request()->revokeOthers($this->named(), session_id(), $reason ?? Users::OTHERS_ENDED);
     }
 
     /** Logs the user out everywhere, and returns the number of ended sessions. */
-    public function endAllDevices(string|int|null $user = null): int
+    public function endAllDevices(string|int|null $user = null, ?string $reason = null): int
     {
-        return $this->request()->revoke($this->named($user), ['ALL']);
+        return $this->request()->revoke($this->named($user), ['ALL'], $reason ?? Users::ALL_ENDED);
     }
 
     /**
@@ -236,8 +290,16 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     public function updateAllDevices(array $set = [], array $remove = [], string|int|null $user = null): int
     {
         $user = $this->named($user);
-        $keys = new SessionKeys($this->records->user, splitBags: false);
+        $keys = new SessionKeys($this->records->user, $this->records->impersonator, splitBags: false);
         return $this->request()->update($user, new Update($keys, new Codec(), $set, $remove));
+    }
+
+    /** Returns why the cookie's session ended, if the `history` policy has recorded it. */
+    public function whyEnded(): ?Ended
+    {
+        $this->request();
+        $id = $_COOKIE[session_name()] ?? session_id();
+        return \is_string($id) && $id !== '' ? $this->records->users()->why($this->records->storedId($id)) : null;
     }
 
     /**
@@ -251,16 +313,25 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return $this->records->users()->ended($user);
     }
 
+    /** Returns whether the session must be saved or extended, now that PHP closes it. */
+    private function mustSave(#[\SensitiveParameter] string $id, string $text): bool
+    {
+        $this->extended = null;
+        return $this->passive?->mustSave($this->request->readOf($id), $text) ?? true;
+    }
+
     /** Extends the session that was just read, or prepares a new one, where that is needed. */
     private function afterRead(RequestState $request, #[\SensitiveParameter] string $id, string $text): void
     {
-        if ($text !== '' && (int) Settings::get('early_refresh')) {
+        $isActivity = $this->passive === null;
+        if ($isActivity && $text !== '' && (int) Settings::get('early_refresh')) {
             $request->touch($id);
             return;
         }
-        if ($request->mayExpireEarly($id) && self::staysOpen()) {
+        if ($isActivity && $request->mayExpireEarly($id) && Caller::staysOpen()) {
             // Extend the session now: unlike with phpredis, a write cannot revive it if it expires mid-request.
             $request->extend($id);
+            $this->extended = $request->readOf($id);
             return;
         }
         if ($text !== '') {
@@ -288,12 +359,14 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     {
         if ($this === self::$ofSavePath && $this->path?->text !== session_save_path()) {
             $path = new SavePath(session_save_path());
-            $this->records = (new self($path->connect(...), $path->namespace, $path->user, $path->takeOver))->records;
+            $options = [$path->user, $path->takeOver, 'impersonator' => $path->impersonator, 'label' => $path->label];
+            $this->records = (new self($path->connect(...), $path->namespace, ...$options))->records;
             $this->path = $path;
             $this->request = null;
         }
         $start = RequestStart::current($this->processStart);
         if ($this->request === null || $start !== $this->start) {
+            $this->passive = $start === $this->start ? $this->passive : null;
             $this->start = $start;
             $this->request = new RequestState($this->records, $start);
         }
@@ -382,7 +455,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
                 return;
             }
             $mayWrite = $this->lock?->allowsWrite() ?? true;
-            if ($mayWrite) {
+            if ($mayWrite && $this->mustSave($id, $text)) {
                 $this->request->write($id, $text, $_SESSION);
             }
         } finally {
@@ -402,19 +475,6 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         require_once __DIR__ . '/Internal/PhpRedis.php';
         require_once __DIR__ . '/Internal/PhpRedisSettings.php';
         require_once __DIR__ . '/Native/Format.php';
-    }
-
-    /**
-     * Whether session_start() is running without `read_and_close`, which lets a page poll without extending a session.
-     */
-    private static function staysOpen(): bool
-    {
-        foreach (debug_backtrace(0, 17) as $frame) {
-            if ($frame['function'] === 'session_start' && !isset($frame['class'])) {
-                return empty($frame['args'][0]['read_and_close']);
-            }
-        }
-        return false;
     }
 
     /**

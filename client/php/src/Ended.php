@@ -13,6 +13,7 @@ final class Ended
      * @param array<string, string> $meta the device metadata, such as `agent` and `ip`
      * @param bool $bound whether the session was bound to a key in the device
      * @param list<RecentAddress> $addresses the recent client addresses, newest first
+     * @param string|null $detail the reason that the application, the store or an operator has given
      */
     public function __construct(
         public readonly string $user,
@@ -25,6 +26,7 @@ final class Ended
         public readonly array $meta,
         public readonly bool $bound = false,
         public readonly array $addresses = [],
+        public readonly ?string $detail = null,
     ) {
     }
 }

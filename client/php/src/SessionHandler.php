@@ -66,6 +66,8 @@ final class SessionHandler extends HandlerBase implements
     public ?\Closure $onEndCookieCopies = null;
     /** @internal The request's start, which PHP does not know in a worker. Symfony\SecurityListener sets it. */
     public ?RequestStart $requestStart = null;
+    /** @internal Tells whether the request's route is passive. Symfony\SecurityListener sets it. */
+    public ?\Closure $hasPassiveRoute = null;
     /** @internal */
     public readonly Site $site;
 
@@ -90,6 +92,9 @@ final class SessionHandler extends HandlerBase implements
      * @param Takeover|null $takeOver the options for migrating existing phpredis sessions
      * @param string|null $secret a random string of the application, with which a login that is sent twice makes one
      *     device
+     * @param string|null $impersonator the key of `$_SESSION` that holds the employee while he impersonates the user
+     * @param string|(\Closure(array<mixed>): ?string)|null $label the key of the user's label in `$_SESSION`, an
+     *     attribute of Symfony's user, or a function that finds it
      */
     public function __construct(
         \Redis|\Predis\Client|\Closure $redis,
@@ -105,6 +110,8 @@ final class SessionHandler extends HandlerBase implements
         bool $recordAddresses = false,
         ?Takeover $takeOver = null,
         #[\SensitiveParameter] ?string $secret = null,
+        ?string $impersonator = null,
+        string|\Closure|null $label = null,
     ) {
         parent::__construct();
         $this->processStart = RequestStart::ofProcess();
@@ -127,9 +134,36 @@ final class SessionHandler extends HandlerBase implements
             address: $recordAddresses ? static fn (): mixed => $device()['ip'] : null,
         );
         $this->site->secret = $secret ?? '';
+        $this->site->customer = static fn (array $fields): ?string =>
+            isset($fields[Bags::METADATA]) ? Tokens::customer($fields, $firewall) : null;
+        if ($impersonator !== null) {
+            SessionKeys::checkImpersonator($impersonator, $user);
+            $this->site->impersonatorKey = $impersonator;
+        }
+        if ($label !== null) {
+            $this->site->label = static fn (array $fields): mixed => is_string($label)
+                ? $fields[$label] ?? Tokens::attribute($fields, $firewall, $label)
+                : $label(Bags::join($fields));
+        }
         Request::forceStrictMode();
         // Register the header callback early, so that the application's own callback can replace it.
         $this->request();
+    }
+
+    /** Marks the request as passive, so that it extends nothing unless it writes. Call it before session_start(). */
+    public function passive(): void
+    {
+        $request = $this->request();
+        if ($request->state?->open && !$request->isPassive) {
+            throw new \LogicException('Call passive() before session_start(), which extends the session');
+        }
+        $request->isPassive = true;
+    }
+
+    /** @internal */
+    public function isPassive(): bool
+    {
+        return $this->request()->isPassive || $this->hasPassiveRoute?->__invoke();
     }
 
     /** Sets the lifetime of the session and its cookie, for "remember me". */
@@ -170,7 +204,7 @@ final class SessionHandler extends HandlerBase implements
     {
         $caller = Caller::find();
         if ($caller->starts()) {
-            $this->request()->beforeStart($caller, $this->requestStart);
+            $this->request()->beforeStart($caller, $this->requestStart, $this->isPassive());
         }
         return true;
     }
@@ -426,6 +460,19 @@ final class SessionHandler extends HandlerBase implements
         return $this->requestState()?->session;
     }
 
+    private function ownEndsIn(): ?int
+    {
+        return Bags::secondsUntilDormant($this->request->state->stored, $this->site);
+    }
+
+    /** Under Symfony's `switch_user`, the calls act on the employee's devices. */
+    private function shownUser(Session $session): string
+    {
+        $hasKey = $this->site->impersonatorKey !== null && !isset($_SESSION[Bags::ATTRIBUTES]) && $session->user !== '';
+        $customer = $hasKey ? $session->customerIn($_SESSION ?? []) : '';
+        return $customer === '' ? $session->user : $customer;
+    }
+
     private function beforeRevoking(string $user): void
     {
     }
@@ -437,7 +484,7 @@ final class SessionHandler extends HandlerBase implements
 
     private function sessionKeys(): SessionKeys
     {
-        return new SessionKeys($this->user, $this->splitBags);
+        return new SessionKeys($this->user, $this->site->impersonatorKey, $this->splitBags);
     }
 
     private function afterUpdate(array $changes): void

@@ -8,6 +8,7 @@ from pages import DAY, NAMESPACE, ROOT, Browser, Pages, named
 WAIT = "stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . $_GET['gate']));"
 COMMAND = "app('redis')->connection()->client()->rawCommand"
 LARAVEL = f"""
+putenv('STORE_GUARD=' . ($_GET['guard'] ?? ''));
 require '{ROOT}/tests/stores/laravel/bootstrap.php';
 class_alias(Illuminate\\Support\\Facades\\Auth::class, 'Auth');
 Auth::provider('anybody', fn () => new class extends Illuminate\\Auth\\DatabaseUserProvider {{
@@ -15,7 +16,7 @@ Auth::provider('anybody', fn () => new class extends Illuminate\\Auth\\DatabaseU
     public function retrieveById($id) {{
         $token = @file_get_contents("$id.token") ?: null;
         return new Illuminate\\Auth\\GenericUser(
-            ['id' => $id, 'password' => 'x', 'remember_token' => $token]);
+            ['id' => $id, 'password' => $_GET["password_$id"] ?? 'x', 'remember_token' => $token]);
     }}
     public function retrieveByCredentials($given) {{ return $this->retrieveById($given['id']); }}
     public function validateCredentials($user, $given) {{ return $given['check'](); }}
@@ -51,6 +52,7 @@ match ($_GET['own'] ?? '') {{
     'unencrypted' => array_shift($web),
     '' => null,
 }};
+eval($_GET['boot'] ?? '');
 $app['router']->middleware($web)->get('/', fn () => json_encode(require $_GET['page']));
 $response = $kernel->handle($request);
 if (isset($then)) $response->setContent(json_encode($then($kernel)));

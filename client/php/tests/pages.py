@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import pathlib
+import re
 import sys
 import tempfile
 import time
@@ -18,6 +19,7 @@ from apps import NAMESPACE, App, Browser, description  # noqa: E402
 from cases import named  # noqa: E402
 from device_keys import DeviceKey  # noqa: E402
 from places import Place  # noqa: E402
+from released import checkout  # noqa: E402
 
 DAY = 86400
 PHP = """
@@ -52,6 +54,30 @@ $answer = require $_GET['page'];
 session_write_close();
 if (!headers_sent() && !ob_get_length()) echo json_encode($answer);
 """
+
+
+def example(page: str, heading: str) -> str:
+    """The PHP code under a heading of a framework's page."""
+    text = (ROOT / "docs/frameworks" / page).read_text("utf-8").split(f"\n## {heading}\n")[1]
+    return re.findall(r"```php\n(.*?)```", text, re.DOTALL)[0]
+
+
+def owners(place: Place) -> list[tuple[str, str]]:
+    """The user and the meta `acting_as` of each session."""
+    sessions = map(named, place.call("SESSION.SCAN", NAMESPACE, "COUNT", 10000)[1])
+    return sorted((each["user"].decode(), named(each["meta"]).get("acting_as", b"").decode())
+                  for each in sessions)
+
+
+def labels(place: Place) -> list[str]:
+    sessions = map(named, place.call("SESSION.SCAN", NAMESPACE, "COUNT", 10000)[1])
+    return [named(each["meta"]).get("user_label", b"").decode() for each in sessions]
+
+
+def details(place: Place, user: str) -> list[str]:
+    """What the history adds to the reasons of a user's ended sessions, newest first."""
+    return [named(each).get("detail", b"").decode()
+            for each in place.call("SESSION.ENDED", NAMESPACE, user)]
 
 
 def restarted(browser: Browser, app: App | None = None) -> Browser:
@@ -95,6 +121,12 @@ class Pages(unittest.TestCase):
         self.place.call("FLUSHALL")
         self.policy("max", 0, "on-limit", "evict", "history", 600, "preset", "none")
         self.browser = Browser(self.app)
+
+    def released_worker(self) -> App:
+        """The same pages, with version 0.6.0 of the package."""
+        root = self.enterContext(checkout("client/php", release="dd0d486f"))
+        return self.enterContext(App(self.folder, self.place.port, "cloakroom",
+                                     installed={"AUTOLOAD": f"{root}/client/php/autoload.php"}))
 
     def policy(self, *words: object) -> None:
         self.place.call("SESSION.POLICY", NAMESPACE, "SET", *words)

@@ -15,6 +15,15 @@ class Prepend(Fpm):
         self.page(LOGIN)
         self.assertEqual((self.session(), self.page(DEVICES), self.log()), ("uid|i:7;", "1", ""))
 
+    def test_save_path_names_the_impersonator_and_the_label(self):
+        self.path += "&impersonator=by&label[]=profile&label[]=mail"
+        self.serve()
+        self.page(LOGIN + "$_SESSION['profile']['mail'] = 'sam@example.org';")
+        self.page("session_start(); $_SESSION['by'] = 7; $_SESSION['uid'] = 8;")
+        shown = self.page("""[$device] = Cloakroom\\DropInHandler::fromSavePath()->devices(7);
+            echo $device->actingAs, ' ', $device->meta['user_label'];""")
+        self.assertEqual(shown, "8 sam@example.org")
+
     def test_prepend_file_leaves_a_page_without_a_session_alone(self):
         self.place.server.stop()
         for self.path in (self.path, "invalid"):

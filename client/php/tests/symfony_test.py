@@ -9,7 +9,7 @@ import time
 import typing
 import unittest
 
-from pages import NAMESPACE, ROOT, App, Browser, Place, named
+from pages import NAMESPACE, ROOT, App, Browser, Place, details, labels, named, owners
 from released import checkout
 
 
@@ -70,8 +70,22 @@ class Symfony(SymfonyCase):
             self.assertEqual(browser.status("/me", _switch_user=target), 302)
             self.assertEqual((browser.user, self.handles(), self.handles(target)),
                              (user, before, []))
+            self.assertEqual(owners(self.place), [("ana", "" if user == "ana" else user)])
         self.login().get("/end-others")
         self.assertIsNone(browser.user)
+
+    def test_label_can_be_an_attribute_of_the_user(self) -> None:
+        with self.start(more={"STORE_LABEL": "1", "LABEL_ATTRIBUTE": "userIdentifier"}) as app:
+            Browser(app).get("/login", user="ana")
+        self.assertEqual(labels(self.place), ["ana"])
+
+    def test_history_tells_that_the_firewall_has_seen_a_new_password(self) -> None:
+        self.policy("history", 600)
+        with self.start(more={"PASSWORD": "old"}) as app:
+            (browser := Browser(app)).get("/login", user="ana")
+        with self.start(more={"PASSWORD": "new", "RELOADS_USERS": "1"}) as app:
+            self.assertIsNone(browser.copy(app).user)
+        self.assertEqual(details(self.place, "ana"), ["password changed"])
 
     def test_record_addresses_stores_the_client_address(self) -> None:
         browser = self.login()

@@ -25,7 +25,7 @@ config([
     'database.default' => 'sqlite',
     'database.connections.sqlite' => ['driver' => 'sqlite', 'database' => $database],
     'hashing' => ['driver' => 'bcrypt', 'bcrypt' => ['rounds' => 4]],
-    'session.encrypt' => true,
+    'session.encrypt' => !getenv('UNENCRYPTED'),
     'session.lifetime' => 30,
 ]);
 Shop\useKeys(explode(',', getenv('SECRET_KEYS') ?: config('app.key')));

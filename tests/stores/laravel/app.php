@@ -16,9 +16,15 @@ if (getenv('USERS')) {
     return require __DIR__ . '/accounts.php';
 }
 
+Route::matched(static function (Illuminate\Routing\Events\RouteMatched $event): void {
+    $event->request->has('passive') && $event->request->attributes->set('_passive', true);
+});
+Route::middleware(['web', Cloakroom\Laravel\Passive::class])
+    ->get('/ends', static fn (): array => ['seconds' => session()->endsIn()]);
 Route::middleware('web')->get('/{path}', static function (Request $request, string $path) use ($mode): mixed {
     $session = $request->session();
     $user = Auth::id();
+    $reason = $request->only('reason');
     if ($gate = $request->query('gate') ?? $request->query('early')) {
         stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $gate));
     }
@@ -32,10 +38,19 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
             $keys = ['cart', 'lang', 'flash', 'count', 'role', 'factor', 'sudo'];
             return ['user' => $user] + $session->only($keys) + array_fill_keys($keys, null);
         case 'devices':
-            $row = static fn ($d): array => ['handle' => $d->handle, 'current' => $d->current] + $d->meta;
+            $row = static fn ($d): array =>
+                ['handle' => $d->handle, 'current' => $d->current, 'acting_as' => $d->actingAs ?? null] + $d->meta;
             return array_map($row, $session->devices());
         case 'why':
-            return ['reason' => $session->whyEnded()?->reason];
+            $ended = $session->whyEnded();
+            return ['reason' => $ended?->reason] + array_filter(['detail' => $ended->detail ?? null]);
+        case 'impersonate':
+            $session->put('impersonated_by', Auth::authenticate()->getAuthIdentifier());
+            Auth::loginUsingId($request->query('user'));
+            break;
+        case 'unimpersonate':
+            $session->has('impersonated_by') && Auth::loginUsingId($session->pull('impersonated_by'));
+            break;
         case 'renew':
             $session->regenerate(true);
             $request->has('key') && $session->put($request->query('key'), $request->query('value'));
@@ -49,6 +64,7 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
             // no break
         case 'login':
             $request->has('begin') && $session->beginLogin();
+            $session->forget('impersonated_by');    // The store does this only after Auth::attempt().
             try {
                 Auth::loginUsingId($request->query('user'));
             } catch (Cloakroom\StoreException $e) {
@@ -77,9 +93,9 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
                 'update-all' => $request->has('value')
                     ? $session->updateAllDevices([$request['key'] => $request['value']], [], $request['user'])
                     : $session->updateAllDevices([], [$request['key']], $request['user']),
-                'end' => $session->endDevice($request->query('handle')),
-                'end-others' => $session->endOtherDevices(),
-                'end-all' => $session->endAllDevices(),
+                'end' => $session->endDevice($request->query('handle'), ...$reason),
+                'end-others' => $session->endOtherDevices(...$reason),
+                'end-all' => $session->endAllDevices(...$reason),
             };
     }
     return new stdClass();

@@ -39,7 +39,8 @@ $app->instance('config', new Illuminate\Config\Repository([
     'logging' => ['default' => 'errorlog', 'channels' => ['errorlog' => ['driver' => 'errorlog']]],
     'session' => [
         'driver' => in_array($mode, ['plain', 'usual'], true) ? 'redis' : 'cloakroom',
-        'cloakroom' => ['namespace' => getenv('STORE_NAMESPACE')]
+        'cloakroom' => ['namespace' => getenv('STORE_NAMESPACE'), 'guard' => getenv('STORE_GUARD') ?: null]
+            + (getenv('STORE_LABEL') ? ['label' => 'email'] : [])
             + (in_array($mode, ['keep', 'move'], true) ? ['takeover' => $takeover] : []),
         'lifetime' => 14 * 1440,
         'expire_on_close' => false,
@@ -89,6 +90,7 @@ Auth::provider('anybody', static fn () => new class extends Illuminate\Auth\Data
 
     public function retrieveById($identifier): GenericUser
     {
-        return new GenericUser(['id' => $identifier, 'password' => '', 'remember_token' => null]);
+        $attributes = ['id' => $identifier, 'email' => "$identifier@Example.org"];
+        return new GenericUser($attributes + ['password' => '', 'remember_token' => null]);
     }
 });

@@ -44,10 +44,19 @@ if ($mode === 'plain' || $mode === 'usual') {
 } else {
     $takeover = $mode === 'cloakroom' ? null : new Cloakroom\Takeover((int) getenv('SWITCHED_AT'), $mode === 'keep');
     $arguments = [connect($client, $port), getenv('STORE_NAMESPACE'), 'user', $takeover];
+    // Released versions run this application too, and lack these options.
+    if (class_exists(Cloakroom\Internal\Text::class)) {
+        $arguments['impersonator'] = 'impersonator';
+        $arguments['label'] = getenv('STORE_LABEL') ? static fn (array $data) => "$data[user]@Example.org" : null;
+    }
     $store = getenv('STORE_KIND') === 'drop-in'
         ? new Cloakroom\DropInHandler(...$arguments)
         : new Cloakroom\SessionHandler(...$arguments, secret: 'only for tests');
     session_set_save_handler($store, false);
+}
+$path = parse_url($_SERVER['REQUEST_URI'], PHP_URL_PATH);
+if (isset($_GET['passive']) || $path === '/ends') {
+    $store->passive();
 }
 if (isset($_GET['early'])) {
     stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $_GET['early']));
@@ -58,7 +67,7 @@ if (isset($_GET['gate'])) {
     stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $_GET['gate']));
 }
 
-$path = parse_url($_SERVER['REQUEST_URI'], PHP_URL_PATH);
+$reason = array_intersect_key($_GET, ['reason' => 0]);
 $answer = new stdClass();
 switch ($path) {
     case '/calls':
@@ -82,12 +91,25 @@ switch ($path) {
     case '/login':
         isset($_GET['begin']) && $store->beginLogin();
         $_SESSION['user'] = $_GET['user'];
+        unset($_SESSION['impersonator']);
         session_regenerate_id(true);
         if (isset($_GET['remember'])) {
             $seconds = (int) $_GET['remember'];
             $store instanceof Cloakroom\SessionHandler
                 ? $store->rememberFor($seconds)
                 : setcookie(session_name(), session_id(), time() + $seconds, '/');
+        }
+        break;
+    case '/impersonate':
+        $_SESSION['impersonator'] = $_SESSION['user'];
+        $_SESSION['user'] = $_GET['user'];
+        session_regenerate_id(true);
+        break;
+    case '/unimpersonate':
+        if (isset($_SESSION['impersonator'])) {
+            $_SESSION['user'] = $_SESSION['impersonator'];
+            unset($_SESSION['impersonator']);
+            session_regenerate_id(true);
         }
         break;
     case '/renew':
@@ -106,19 +128,22 @@ switch ($path) {
         $_SESSION['flash'] = 'bye';
         break;
     case '/devices':
-        $row = static fn (Cloakroom\Device $d): array => ['handle' => $d->handle, 'current' => $d->current] + $d->meta;
+        $row = static fn (Cloakroom\Device $d): array =>
+            ['handle' => $d->handle, 'current' => $d->current, 'acting_as' => $d->actingAs ?? null] + $d->meta;
         $store ? $answer = array_map($row, $store->devices()) : http_response_code(501);
         break;
     default:
         $store === null ? http_response_code(501) : match ($path) {
             '/incr' => $store->increment('count'),
-            '/end' => $store->endDevice($_GET['handle']),
-            '/end-others' => $store->endOtherDevices(),
-            '/end-all' => $store->endAllDevices(),
+            '/end' => $store->endDevice($_GET['handle'], ...$reason),
+            '/end-others' => $store->endOtherDevices(...$reason),
+            '/end-all' => $store->endAllDevices(...$reason),
+            '/ends' => $answer->seconds = $store->endsIn(),
             '/update-all' => isset($_GET['value'])
                 ? $store->updateAllDevices([$_GET['key'] => $_GET['value']], user: $_GET['user'])
                 : $store->updateAllDevices(remove: [$_GET['key']], user: $_GET['user']),
-            '/why' => $answer->reason = $store->whyEnded()?->reason,
+            '/why' => $answer = ['reason' => ($ended = $store->whyEnded())?->reason]
+                + array_filter(['detail' => $ended->detail ?? null]),
         };
 }
 

@@ -38,6 +38,11 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
         return isset($data['_sf2_attributes']['_security_main']) ? getenv('USER_ID') : null;
     }
 
+    public static function label(array $data): string
+    {
+        return unserialize($data['_sf2_attributes']['_security_main'])->getUserIdentifier() . '@Example.org';
+    }
+
     protected function configureContainer(ContainerConfigurator $container): void
     {
         $services = $container->services()->defaults()->autowire()->autoconfigure();
@@ -57,6 +62,8 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
             getenv('RECORD_ADDRESSES') && $services->get($handler)->arg('$recordAddresses', true);
             $user = (new Definition(\Closure::class, [[self::class, 'userId']]))->setFactory('Closure::fromCallable');
             getenv('USER_ID') && $services->get($handler)->arg('$user', $user);
+            $label = (new Definition(\Closure::class, [[self::class, 'label']]))->setFactory('Closure::fromCallable');
+            getenv('STORE_LABEL') && $services->get($handler)->arg('$label', getenv('LABEL_ATTRIBUTE') ?: $label);
             match (getenv('UPGRADE_STEP')) {
                 '0' => $services->get($handler)->arg('$chooseIds', false),
                 '1' => $services->get($handler)->arg('$chooseIds', false)->arg('$splitBags', false),
@@ -93,6 +100,7 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
 
     protected function configureRoutes(RoutingConfigurator $routes): void
     {
+        $routes->add('ends', '/{page<ends>}')->controller(Pages::class)->defaults(['_passive' => true]);
         $routes->add('main', '/{page}')->controller(Pages::class);
         $routes->add('staff', '/staff/{page}')->controller(Pages::class);
     }

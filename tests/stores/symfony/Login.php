@@ -68,7 +68,7 @@ final class Login extends AbstractAuthenticator implements UserProviderInterface
 
     public function refreshUser(UserInterface $user): UserInterface
     {
-        return $user;
+        return getenv('RELOADS_USERS') ? $this->loadUserByIdentifier($user->getUserIdentifier()) : $user;
     }
 
     public function supportsClass(string $class): bool

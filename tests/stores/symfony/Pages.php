@@ -7,13 +7,16 @@ namespace Shop;
 use Cloakroom\Device;
 use Cloakroom\SessionHandler;
 use Cloakroom\StoreException;
+use Symfony\Component\EventDispatcher\EventSubscriberInterface;
 use Symfony\Component\HttpFoundation\JsonResponse;
 use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\HttpKernel\Event\RequestEvent;
 use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInterface;
+use Symfony\Component\Security\Core\Authentication\Token\SwitchUserToken;
 use Symfony\Component\Security\Http\Authentication\UserAuthenticatorInterface;
 
 /** The paths of ../CONTRACT.md, and the calls of api.py. */
-final class Pages
+final class Pages implements EventSubscriberInterface
 {
     public function __construct(
         private TokenStorageInterface $tokens,
@@ -23,11 +26,26 @@ final class Pages
     ) {
     }
 
+    public static function getSubscribedEvents(): array
+    {
+        return [RequestEvent::class => ['beforeRouting', 64]];
+    }
+
+    public function beforeRouting(RequestEvent $event): void
+    {
+        $request = $event->getRequest();
+        $request->query->has('passive') && $request->attributes->set('_passive', true);
+        $request->query->has('start_early') && $request->getSession()->start();
+    }
+
     public function __invoke(Request $request, string $page): JsonResponse
     {
         [$session, $query, $answer] = [$request->getSession(), $request->query->all(), new \stdClass()];
         $call = fn (array $call): mixed => $this->call($request, ...$call);
-        $row = static fn (Device $each) => ['handle' => $each->handle, 'current' => $each->current] + $each->meta;
+        $row = static fn (Device $each) =>
+            ['handle' => $each->handle, 'current' => $each->current, 'acting_as' => $each->actingAs ?? null]
+            + $each->meta;
+        $reason = array_intersect_key($query, ['reason' => 0]);
         $me = ['user' => $call(['user']), 'flash' => $session->getFlashBag()->peek('notice')[0] ?? null];
         if (isset($query['gate'])) {
             stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $query['gate']));
@@ -50,10 +68,15 @@ final class Pages
             'logout' => array_map($call, [['invalidate'], ['leave']]),
             'leave' => array_map($call, [['leave'], ['flash', 'add', 'notice', 'bye']]),
             'devices' => $answer = array_map($row, $this->store->devices()),
-            'end' => $this->store->endDevice($query['handle']),
-            'end-others' => $this->store->endOtherDevices(),
-            'end-all' => $this->store->endAllDevices(),
-            'why' => $answer->reason = $this->store->whyEnded()?->reason,
+            'end' => $this->store->endDevice($query['handle'], ...$reason),
+            'end-others' => $this->store->endOtherDevices(...$reason),
+            'end-all' => $this->store->endAllDevices(...$reason),
+            'ends' => $answer->seconds = $this->store->endsIn(),
+            'impersonate' => $this->switchUser($request, $query['user']),
+            'unimpersonate' => $this->tokens->getToken() instanceof SwitchUserToken
+                && $this->switchUser($request, null),
+            'why' => $answer = ['reason' => ($ended = $this->store->whyEnded())?->reason]
+                + array_filter(['detail' => $ended->detail ?? null]),
         };
         return new JsonResponse($answer);
     }
@@ -63,6 +86,20 @@ final class Pages
         $isRefused = $exception instanceof StoreException && $exception->is('SESSLIMIT', 'BLOCKED', 'REVOKED');
         error_log((string) $exception);
         return new JsonResponse(null, $isRefused ? 409 : 500);
+    }
+
+    /** Does what `switch_user` does, but also replaces the id. */
+    private function switchUser(Request $request, ?string $name): bool
+    {
+        $token = $this->tokens->getToken();
+        $token = $token instanceof SwitchUserToken ? $token->getOriginalToken() : $token;
+        if ($name !== null) {
+            $user = $this->login->loadUserByIdentifier($name);
+            $roles = [...$user->getRoles(), ...(Kernel::MAJOR_VERSION < 6 ? ['ROLE_PREVIOUS_ADMIN'] : [])];
+            $token = new SwitchUserToken($user, 'main', $roles, $token);
+        }
+        $this->tokens->setToken($token);
+        return $request->getSession()->migrate(true);
     }
 
     private function changePassword(object $user, string $password): void

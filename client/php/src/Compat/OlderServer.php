@@ -51,6 +51,12 @@ final class OlderServer
         return $reply;
     }
 
+    /** Servers before 0.7.0 lack WITHTTL. The milliseconds until a deadline then depend on the local clock. */
+    public static function ttl(int $deadline): int
+    {
+        return $deadline - (int) (microtime(true) * 1000);
+    }
+
     /** Servers before 0.5.0 lack AUTHAGE. They get authAt() instead. */
     public static function lacksAuthAge(StoreException $error): bool
     {

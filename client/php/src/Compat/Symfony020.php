@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Compat;
 
+use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\Session;
 use Cloakroom\StoreException;
 use Cloakroom\Symfony\Bags;
@@ -43,13 +44,14 @@ final class Symfony020
     private static function assignUser(Session $session, string $user, array $data, int $authAt): void
     {
         // Write the metadata first, because SESSION.SET fails if the session has been logged out.
-        $session->site->call('SET', $session->id, $session->site->meta());
+        $session->site->call('SET', $session->id, Connection::pairs('META', $session->site->meta()));
         try {
             $session->put($session->id, $user, $data, 'XX', $authAt);
         } catch (StoreException $e) {
             $e->throwUnless('USERMISMATCH');
             $id = $session->makeId($user);
-            $session->renewal()->rotate($id, $user, $session->draft($id, $user, $data), ['USER', $user], $authAt);
+            $record = $session->login()->draft($id, $user, $data);
+            $session->renewal()->rotate($id, $user, $record, ['USER', $user], $authAt);
         }
     }
 }

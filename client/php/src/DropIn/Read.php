@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\DropIn;
 
+use Cloakroom\Device;
 use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Connection;
 
@@ -26,6 +27,16 @@ final class Read
     public bool $isNew = false;
     /** Whether this request has revoked the session. */
     public bool $isRevoked = false;
+    /** The milliseconds that the session had left when it was read, if the server has told them. */
+    public ?int $ttlMs = null;
+    /** Whom the session's user impersonates, once Owner has needed to know. */
+    public ?string $actingAs = null;
+    /** The session's entry in the device list, once Owner has needed it. */
+    public ?Device $device = null;
+    /** @var array<string, string> The metadata that the next save sends, besides that of the request's device. */
+    public array $meta = [];
+    /** The time of the login that the next save stores, in Unix milliseconds, unless that is the request's start. */
+    public ?int $authAt = null;
 
     /**
      * @param string|null $handle the session handle, or null if no session was found

@@ -24,6 +24,8 @@ final class Records
         public readonly string|\Closure|null $user,
         public readonly ?\Closure $meta,
         public readonly ?OldKeys $oldKeys,
+        public readonly ?string $impersonator,
+        public readonly string|\Closure|null $label,
     ) {
         if ($namespace === '' || \strlen($namespace) > 255) {
             throw new \InvalidArgumentException('The namespace must be 1 to 255 bytes long');
@@ -40,7 +42,8 @@ final class Records
     /** Reads a session, first migrating it from its phpredis key if necessary. */
     public function load(#[\SensitiveParameter] string $id): Read
     {
-        $read = $this->find($id);
+        // Only undoExtension() needs the TTL. A navigation is activity, and so spares older servers a failed command.
+        $read = $this->find($id, withTtl: !str_contains($_SERVER['HTTP_ACCEPT'] ?? '', 'text/html'));
         if ($read->handle !== null || $this->oldKeys === null) {
             return $read;
         }
@@ -73,18 +76,45 @@ final class Records
     }
 
     /**
-     * Saves a session and assigns it to `$user`. The arguments and the result are those of save().
+     * Saves a session and assigns it to `$user`, with the target's metadata. Otherwise this is like save().
      *
      * @param list<string|int> $options
      */
-    public function saveAs(
-        string $user,
-        ?RequestStart $start,
-        #[\SensitiveParameter] string $id,
-        array $options,
-    ): ?string {
-        $args = ['IDLE', self::lifetime(), ...$this->label($user), ...$options];
-        return $this->call('SESSION.SAVE', $this->storedId($id), $args, start: $start, user: $user)[1] ?? null;
+    public function saveAs(string $user, ?RequestStart $start, Read $target, array $options): ?string
+    {
+        $args = ['IDLE', self::lifetime(), ...$this->assignment($user, $target->meta), ...$options];
+        if ($target->authAt !== null) {
+            array_push($args, 'AUTHAT', $target->authAt);
+            $start = null;
+        }
+        return $this->call('SESSION.SAVE', $this->storedId($target->id), $args, start: $start, user: $user)[1] ?? null;
+    }
+
+    /**
+     * Gives a session back the end that it had when it was read. The next ordinary request restores its idle timeout.
+     *
+     * The server takes whole seconds. Aiming at the same second of the clock keeps the rounding from adding up.
+     */
+    public function undoExtension(Read $read): void
+    {
+        $end = microtime(true) - (hrtime(true) - $read->time) / 1e9 + $read->ttlMs / 1000;
+        $seconds = (int) $end - time();
+        if ($seconds > 0) {
+            $this->save($read->id, ['IFHANDLE', $read->handle], $seconds);
+            return;
+        }
+        $this->destroy($read->id);
+        $this->users()->explain($this->storedId($read->id), 'idle timeout');
+    }
+
+    /** Returns the seconds until a session ends, or null if there is none. */
+    public function secondsLeft(#[\SensitiveParameter] string $id): ?int
+    {
+        $read = $this->find($id, withTtl: true);
+        if ($read->handle === null) {
+            return null;
+        }
+        return $read->ttlMs === null ? $this->users()->secondsLeft($this->storedId($id)) : intdiv($read->ttlMs, 1000);
     }
 
     public function destroy(#[\SensitiveParameter] string $id): void
@@ -131,10 +161,15 @@ final class Records
         if (!$data) {
             return '';
         }
-        $user = \is_string($this->user) ? $data[$this->user] ?? null : ($this->user)($data);
+        return self::idOf(\is_string($this->user) ? $data[$this->user] ?? null : ($this->user)($data), 'user');
+    }
+
+    /** Returns the id that an option has found, or an empty string if there is none. */
+    public static function idOf(mixed $user, string $option): string
+    {
         if ($user !== null && !\is_string($user) && !\is_int($user)) {
             $type = get_debug_type($user);
-            throw new \UnexpectedValueException("The option \"user\" must give a string, an int or null, not $type");
+            throw new \UnexpectedValueException("The option \"$option\" must give a string, an int or null, not $type");
         }
         return (string) $user;
     }
@@ -158,23 +193,33 @@ final class Records
         return new Users($this->connection, $this->namespace);
     }
 
-    /** @return list<string|int> the options of SESSION.SAVE that assign a session to `$user` */
-    private function label(string $user): array
+    /**
+     * @param array<string, string> $meta
+     * @return list<string|int> the options of SESSION.SAVE that assign a session to `$user`
+     */
+    private function assignment(string $user, array $meta): array
     {
-        return $user === '' ? ['LOGOUT'] : ['USER', $user, ...Users::meta($this->meta)];
+        if ($user === '') {
+            return ['LOGOUT', ...Connection::pairs('META', $meta)];
+        }
+        return ['USER', $user, ...Connection::pairs('META', $meta + Users::meta($this->meta))];
     }
 
-    private function find(#[\SensitiveParameter] string $id): Read
+    private function find(#[\SensitiveParameter] string $id, bool $withTtl = false): Read
     {
-        $reply = $this->call('SESSION.LOAD', $this->storedId($id), ['JOINED'], ['WITHVERSION' => []]);
+        $ttlOption = $withTtl && !isset($this->connection->lacks['WITHTTL']) ? ['WITHTTL' => []] : [];
+        $reply = $this->call('SESSION.LOAD', $this->storedId($id), ['JOINED'], $ttlOption + ['WITHVERSION' => []]);
         if ($reply === null) {
             return new Read($id);
         }
-        if (\count($reply) % 2 === 1) {
+        $hasTtl = $ttlOption && !isset($this->connection->lacks['WITHTTL']);
+        if (!$hasTtl && \count($reply) % 2 === 1) {
             $reply = OlderServer::withMissingVersion($reply);
         }
         [, $idle, $quietMs, $handle, $user, $version] = $reply;
-        $read = new Read($id, $handle, $user, Fields::ofReply($reply, at: 6), (int) $idle, (int) $quietMs);
+        $fields = Fields::ofReply($reply, at: $hasTtl ? 7 : 6);
+        $read = new Read($id, $handle, $user, $fields, (int) $idle, (int) $quietMs);
+        $read->ttlMs = $hasTtl ? (int) $reply[6] : null;
         $read->seen = $version === null ? null : (int) $version;
         return $read;
     }
@@ -189,8 +234,13 @@ final class Records
         $left = $old->secondsLeft($id);
         $idle = $left < 0 ? self::lifetime() : max(1, min($left, self::MAX_SECONDS));
         try {
-            $args = [...$this->label($this->userOf($fields)), 'AUTHAT', $old->takeover->since];
-            array_push($args, ...(new Read($id))->changesTo($fields));
+            $user = $this->userOf($fields);
+            $target = new Read($id);
+            if ($this->label !== null) {
+                (new Owner($this, previous: null))->prepare($target, $user, '', Fields::data($fields));
+            }
+            $args = [...$this->assignment($user, $target->meta), 'AUTHAT', $old->takeover->since];
+            array_push($args, ...$target->changesTo($fields));
             $this->createOnce($old, $id, $args, $idle);
         } catch (\Throwable $e) {
             $old->giveUp($e);

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\DropIn;
 
 use Cloakroom\Internal\Changes;
+use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Update;
 use Cloakroom\Internal\Users;
@@ -35,6 +36,8 @@ final class RequestState
     private ?Read $copy = null;
     /** Whether leaveEnded() has discarded the request's data, so that a user in it must have logged in since. */
     private bool $expectsLogin = false;
+    /** The user's session that PHP has destroyed, until a login under another id shows that this was no logout. */
+    private ?Read $destroyed = null;
 
     /** @param RequestStart|null $start the request's start; if null, the time of each read is used */
     public function __construct(private readonly Records $records, private readonly ?RequestStart $start)
@@ -72,16 +75,20 @@ final class RequestState
         $previous = $this->login;
         assert($previous !== null);
         $user = $previous->user;
-        if ($this->records->userOf([], $_SESSION ?? []) !== $user) {
+        $owner = new Owner($this->records, $previous);
+        [$sessionUser, $customer] = $owner->of($_SESSION ?? []);
+        if ($sessionUser !== $user) {
             return;
         }
         $undoesLogout = $this->continuesEndedLogin($id, $user, $previous->fields);
         if ($undoesLogout) {
             return;
         }
-        $options = (new Read($id))->changesTo($previous->merged($previous->fields));
+        $target = new Read($id);
+        $owner->prepare($target, $user, $customer, $_SESSION);
+        $options = $target->changesTo($previous->merged($previous->fields));
         try {
-            $handle = $this->records->saveAs($user, $this->startOf($previous), $id, $options);
+            $handle = $this->records->saveAs($user, $this->startOf($previous), $target, $options);
         } catch (StoreException $e) {
             if ($e->isLostReply()) {
                 throw $e;
@@ -93,10 +100,12 @@ final class RequestState
             return;
         }
         $this->copy = new Read($id, $handle, $user, $previous->fields);
+        $this->copy->actingAs = $customer;
         $this->copy->text = null;
         $this->copy->seen = self::FIRST_VERSION;
         $this->copy->updated = $previous->updated;
         $this->remember($this->copy, isNew: true);
+        $this->explainDestroyed($user);
     }
 
     /** Deletes the session that copyLogin() saved in advance if PHP never wrote it, as after session_abort(). */
@@ -104,7 +113,13 @@ final class RequestState
     {
         if ($this->copy !== null) {
             $this->destroy($this->copy->id);
+            $this->destroyed = null;
         }
+    }
+
+    public function readOf(#[\SensitiveParameter] string $id): ?Read
+    {
+        return $this->reads[$id] ?? null;
     }
 
     /** Whether the session must be written even if PHP considers its data unchanged. */
@@ -152,9 +167,11 @@ final class RequestState
         $fields = Fields::ofText($text, $read->fields ?? []);
         $user = $this->records->userOf($fields, $data);
         // Nearly every save is a plain merge. It can begin no login, so it needs neither checks nor further classes.
-        $isPlainMerge = $isStored && !$read->isNew && $user === $read->user && $id !== $this->copy?->id;
+        $key = $this->records->impersonator;
+        $isPlainMerge = $isStored && !$read->isNew && $user === $read->user && $id !== $this->copy?->id
+            && ($key === null || !isset($read->fields[$key]));
         if (!$isPlainMerge) {
-            $this->save($id, $text, $fields, $user);
+            $this->save($id, $text, $fields, $data);
             return;
         }
         $handle = $this->merge($read, $fields, $user);
@@ -170,6 +187,9 @@ final class RequestState
             $isLost = $this->isLost($read);
             if ($isLost) {
                 $this->lost[] = $read;
+            } elseif ($read->isSession && $read->user !== '') {
+                (new Owner($this->records, $read))->beforeDestroy();
+                $this->destroyed = $read;
             }
         }
         $this->records->destroy($id);
@@ -188,7 +208,8 @@ final class RequestState
             throw Update::storedWhole("this request's has no readable keys");
         }
         $userOf = fn (array $data): string => $this->records->userOf([], Bags::join($data));
-        $isOwnUser = $read && $user !== '' && $userOf($_SESSION ?? []) === $user;
+        [$owner, $customer] = $this->owner();
+        $isOwnUser = $read && $user !== '' && $owner === $user;
         if ($isOwnUser) {
             // This throws if the update would change the user of the request's unsaved data.
             $update->changesFor($_SESSION, $userOf);
@@ -197,6 +218,7 @@ final class RequestState
         if (!$isOwnUser) {
             return $count;
         }
+        $changes = $customer === '' ? $changes : Update::removals($changes);
         Bags::update($changes);
         $login = $this->login;
         if ($login?->user === $user) {
@@ -212,16 +234,20 @@ final class RequestState
     }
 
     /** @param list<string|int> $which the options of SESSION.REVOKE */
-    public function revoke(string $user, array $which): int
+    public function revoke(string $user, array $which, string $reason): int
     {
-        return $this->endSessions($user, fn (): int => $this->records->users()->revoke($user, $which));
+        return $this->endSessions($user, fn (): int => $this->records->users()->revoke($user, $which, $reason));
     }
 
-    public function revokeOthers(string $user, #[\SensitiveParameter] string $id): int
+    public function revokeOthers(string $user, #[\SensitiveParameter] string $id, string $reason): int
     {
+        if ($this->owner()[1] !== '') {
+            // An impersonated session is none of the customer's devices.
+            return $this->revoke($user, ['ALL'], $reason);
+        }
         $handle = $this->reads[$id]->handle ?? null;
         $storedId = $this->records->storedId($id);
-        $revoke = fn (): int => $this->records->users()->revokeOthers($user, $handle, $storedId);
+        $revoke = fn (): int => $this->records->users()->revokeOthers($user, $handle, $storedId, $reason);
         return $this->endSessions($user, $revoke);
     }
 
@@ -246,9 +272,14 @@ final class RequestState
      * Saves a session that may begin or end a login.
      *
      * @param array<string> $fields
+     * @param array<mixed>|null $data the decoded session, if available
      */
-    private function save(#[\SensitiveParameter] string $id, string $text, array $fields, string $user): void
+    private function save(#[\SensitiveParameter] string $id, string $text, array $fields, ?array $data): void
     {
+        $data ??= $this->records->user === null ? [] : Fields::data($fields);
+        $owner = new Owner($this->records, $this->sessionBefore($id));
+        [$user, $customer] = $owner->of($data);
+        $fields = $owner->fields($fields, $user, $customer);
         $read = $this->readForSave($id, $user);
         $undoesLogout = $this->undoesLogout($id, $read, $user, $fields);
         if ($undoesLogout) {
@@ -256,15 +287,20 @@ final class RequestState
             return;
         }
         $kind = $this->classifySave($read, $user);
+        $target = $read ?? new Read($id);
+        $owner->prepare($target, $kind === SaveKind::Merge ? $read->user : $user, $customer, $data);
         // A copy under a new id gets all keys, so it must include what other requests have stored under the old one.
         $previous = $this->previousSession($id, $read, $user);
         $sent = $previous?->merged($fields) ?? $fields;
-        $handle = $this->send($kind, $id, $read, $sent, $user);
+        $handle = $this->send($kind, $target, $sent, $user);
         if ($id === $this->copy?->id) {
             $this->copy = null;
         }
         if ($handle === null) {
             return;
+        }
+        if ($user !== '') {
+            $this->explainDestroyed($user);
         }
         if ($previous !== null) {
             $this->applyConcurrentChanges($previous, new Read($id, $handle, $user, $sent), $fields);
@@ -272,6 +308,32 @@ final class RequestState
         if ($read !== null) {
             $storedUser = $kind === SaveKind::Merge ? $read->user : $user;
             $this->rememberSave($read, new Read($id, $handle, $storedUser, $fields), $text, $previous);
+        }
+    }
+
+    /** Returns the stored session that a save under `$id` changes or copies. */
+    private function sessionBefore(#[\SensitiveParameter] string $id): ?Read
+    {
+        $read = $this->reads[$id] ?? null;
+        if ($read?->handle === null && $id === session_id()) {
+            return $this->login;
+        }
+        return $read ?? ($this->records->impersonator === null ? null : $this->records->load($id));
+    }
+
+    /** @return array{string, string} see Owner::of() */
+    private function owner(): array
+    {
+        return (new Owner($this->records, $this->login))->of(Bags::join($_SESSION ?? []));
+    }
+
+    /** Tells the history that a session was destroyed for the login of `$user`, which has just been stored. */
+    private function explainDestroyed(string $user): void
+    {
+        if ($this->destroyed !== null) {
+            $detail = $user === $this->destroyed->user ? Users::ID_REPLACED : Users::REPLACED_BY_LOGIN;
+            $this->records->users()->explain($this->destroyed->id, $detail);
+            $this->destroyed = null;
         }
     }
 
@@ -289,10 +351,11 @@ final class RequestState
         if ($read === null) {
             return SaveKind::Replace;
         }
+        $isImpersonated = (new Owner($this->records, $read))->actingAs() !== '';
         // The server's user can differ from the one in the data that was read, as when the option `user` is new.
         $changesUser = $this->records->user !== null
             && $user !== $read->user
-            && $user !== $this->records->userOf($read->fields);
+            && ($isImpersonated || $user !== $this->records->userOf($read->fields));
         if ($changesUser) {
             return $read->user === '' ? SaveKind::Login : SaveKind::EndLogin;
         }
@@ -303,19 +366,14 @@ final class RequestState
      * @param array<string> $fields
      * @return string|null the session's handle, or null if the server has dropped the save
      */
-    private function send(
-        SaveKind $kind,
-        #[\SensitiveParameter] string $id,
-        ?Read $read,
-        array $fields,
-        string $user,
-    ): ?string {
+    private function send(SaveKind $kind, Read $read, array $fields, string $user): ?string
+    {
         try {
             return match ($kind) {
                 SaveKind::Create, SaveKind::Merge => $this->merge($read, $fields, $user),
                 SaveKind::Login => $this->logIn($read, $fields, $user),
                 SaveKind::EndLogin => $this->endLogin($read, $fields, $user),
-                SaveKind::Replace => $this->replace($id, $fields, $user),
+                SaveKind::Replace => $this->replace($read, $fields, $user),
             };
         } catch (StoreException $e) {
             self::dropIfRevoked($e);
@@ -333,7 +391,8 @@ final class RequestState
      */
     private function merge(Read $read, array $fields, string $user): ?string
     {
-        $meta = $read->id === $this->copy?->id ? Users::meta($this->records->meta) : [];
+        $device = $read->id === $this->copy?->id ? Users::meta($this->records->meta) : [];
+        $meta = Connection::pairs('META', $read->meta + $device);
         $seen = $read->user === '' ? null : $read->seen;
         $handle = null;
         try {
@@ -380,18 +439,22 @@ final class RequestState
                 $fields = array_intersect_key($read->merged($fields), $fields);
             }
         }
-        return $this->saveAs($user, $read, $read->replacementBy($fields));
+        $handle = $this->saveAs($user, $read, $read->replacementBy($fields));
+        if ($handle !== null && $user !== '') {
+            $this->records->users()->explain($read->id, Users::REPLACED_BY_LOGIN);
+        }
+        return $handle;
     }
 
     /** @param array<string> $fields */
-    private function replace(#[\SensitiveParameter] string $id, array $fields, string $user): ?string
+    private function replace(Read $unread, array $fields, string $user): ?string
     {
-        $this->records->oldKeys?->delete($id);
-        $options = (new Read($id))->replacementBy($fields);
+        $this->records->oldKeys?->delete($unread->id);
+        $options = $unread->replacementBy($fields);
         if ($this->records->user === null) {
-            return $this->records->save($id, $options);
+            return $this->records->save($unread->id, $options);
         }
-        return $this->records->saveAs($user, $this->start, $id, $options);
+        return $this->records->saveAs($user, $this->start, $unread, $options);
     }
 
     /**
@@ -404,7 +467,7 @@ final class RequestState
         // A session that this request has created may keep its id under the strict-login policy, because no browser has
         // seen that id.
         $options = $read->isNew ? ['RESTART', ...$changes] : $changes;
-        return $this->records->saveAs($user, $this->startOf($read), $read->id, $options);
+        return $this->records->saveAs($user, $this->startOf($read), $read, $options);
     }
 
     /** Returns the session of which a save is a copy, as after session_regenerate_id(). */

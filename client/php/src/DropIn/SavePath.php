@@ -9,13 +9,15 @@ use Cloakroom\Takeover;
 /** @internal `session.save_path` in the syntax of phpredis. No error quotes it, because it may hold a password. */
 final class SavePath
 {
-    private const TEXTS = ['namespace', 'prefix', 'persistent', 'persistent_id'];
+    private const TEXTS = ['namespace', 'impersonator', 'prefix', 'persistent', 'persistent_id'];
     private const NUMBERS = ['timeout', 'read_timeout', 'retry_interval', 'database', 'weight'];
-    private const OTHERS = ['user', 'take_over', 'auth', 'stream'];
+    private const OTHERS = ['user', 'label', 'take_over', 'auth', 'stream'];
     private const TIMEOUT_SECONDS = 5;
 
     public readonly string $namespace;
     public readonly string|\Closure|null $user;
+    public readonly ?string $impersonator;
+    public readonly string|\Closure|null $label;
     public readonly ?Takeover $takeOver;
 
     /** @var array<string, string|int> the parts of the first server's address */
@@ -37,7 +39,9 @@ final class SavePath
         self::validate($parameters);
         $this->parameters = $parameters;
         $this->namespace = $parameters['namespace'];
-        $this->user = isset($parameters['user']) ? self::userOf($parameters['user']) : null;
+        $this->user = isset($parameters['user']) ? self::keyOf('user', $parameters['user']) : null;
+        $this->impersonator = $parameters['impersonator'] ?? null;
+        $this->label = isset($parameters['label']) ? self::keyOf('label', $parameters['label']) : null;
         $this->takeOver = isset($parameters['take_over']) ? $this->takeOverOf($parameters['take_over']) : null;
     }
 
@@ -116,15 +120,15 @@ final class SavePath
     }
 
     /**
-     * Builds the handler's `user` option from a session key or a path of nested keys.
+     * Builds the handler's option `user` or `label` from a session key or a path of nested keys.
      *
-     * @param string|array<mixed> $keys the user's key, or the keys that lead to it
+     * @param string|array<mixed> $keys the key, or the keys that lead to it
      */
-    private static function userOf(string|array $keys): string|\Closure
+    private static function keyOf(string $option, string|array $keys): string|\Closure
     {
         foreach ((array) $keys as $key) {
             if (!is_string($key) || $key === '') {
-                throw self::invalid('user must name a key of $_SESSION');
+                throw self::invalid("$option must name a key of \$_SESSION");
             }
         }
         $enter = static fn (mixed $value, string $key): mixed => ((array) $value)[$key] ?? null;

@@ -21,6 +21,9 @@ final class Connection
 {
     private const TOKEN_BYTES_MIN = 22;
 
+    /** @var array<string, true> The options and optional commands that the server has refused so far, as keys. */
+    public array $lacks = [];
+
     /**
      * @var \WeakMap<object, bool> For each client, whether its last reply was a nil that was accepted without checking
      *     that replies and commands are still in sync.
@@ -57,8 +60,8 @@ final class Connection
      * @param (\Closure(mixed): ?bool)|null $expected validates the reply. If it returns null, the reply is accepted
      *     unless the connection may be out of sync.
      * @param (\Closure(): int)|null $age computes the AUTHAGE value just before each attempt
-     * @param array<string, list<int>> $optional options with their arguments. If an older server does not know one, the
-     *     command is sent again without it.
+     * @param array<string, list<string|int>> $optional options with their arguments. If an older server does not know
+     *     one, the command is sent again without it.
      */
     public function call(array $args, ?\Closure $expected = null, ?\Closure $age = null, array $optional = []): mixed
     {
@@ -87,6 +90,7 @@ final class Connection
             throw $e instanceof StoreException ? $e : new StoreException($e->getMessage(), $e);
         }
         if ($knownOptions !== null) {
+            $this->lacks[$reply->unknownOption()] = true;
             return $this->call($args, $expected, $age, $knownOptions);
         }
         if ($reply instanceof StoreException) {

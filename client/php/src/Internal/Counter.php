@@ -18,6 +18,7 @@ final class Counter
         if (!is_int($expected) || !$session->isStored() || $session->site->codec->encrypt) {
             return null;
         }
+        $session->isPassive = false;
         self::hideFromOldIds($session, $key, $expected);
         try {
             $sum = $session->site->call('INCR', $session->id, [$key, $amount], static fn ($sum) => $sum === $expected);
@@ -42,7 +43,8 @@ final class Counter
         }
         $new = $session->recordOf($session->id, $session->user, [$key => "$sum"] + $old->fields, $old->grace);
         if ($new->grace->fields != $old->grace->fields) {
-            $session->update(new Record($old->fields, $new->lifetime, $new->digest, $new->grace), $session->user);
+            $new->fields = $old->fields;
+            $session->update($new, $session->user);
         }
     }
 

@@ -55,8 +55,41 @@ final class Login
      */
     public function logIn(string $user, array $data, #[\SensitiveParameter] string $id): void
     {
-        $this->store($user, $data, $id, $this->since());
+        $authAt = $this->authAt;
+        $this->authAt ??= $this->session->impersonation?->timeOfReturn($user);
+        $isReturn = $this->authAt !== $authAt;
+        try {
+            $this->store($user, $data, $id, $this->since());
+        } catch (StoreException $e) {
+            if ($isReturn && $e->is('REVOKED', 'BLOCKED')) {
+                $this->session->logOut();
+            }
+            throw $e;
+        } finally {
+            $this->authAt = $authAt;
+        }
         $this->markAnonymousLogin();
+    }
+
+    /**
+     * Like Session::draft(), but with the label of a login.
+     *
+     * @param array<mixed> $data
+     */
+    public function draft(#[\SensitiveParameter] string $id, string $user, array $data): Record
+    {
+        $session = $this->session;
+        $site = $session->site;
+        $record = $session->draft($id, $user, $data);
+        if ($site->label === null) {
+            return $record;
+        }
+        // During an impersonation, the data describes the customer.
+        $label = $record->actingAs === ''
+            ? Text::label(static fn (): mixed => ($site->label)($data, $user), $site->log)
+            : ($session->firstLogin ?? $session)->labelRead;
+        $record->meta = $label === '' ? [] : ['user_label' => $label];
+        return $record;
     }
 
     /** Leaves a LoginMarker, if the login that was just stored has checked a credential and replaced a visitor's id. */
@@ -70,7 +103,7 @@ final class Login
 
     /**
      * Logs the session's user in again, for example after a second factor. That the session is still there shows that
-     * no revocation was meant for it.
+     * no revocation was meant for it. On a customer's pages, this is no password check of the employee.
      *
      * @param array<mixed> $data
      */
@@ -78,6 +111,10 @@ final class Login
     {
         if ($this->session->user === '') {
             $this->session->renewal()->renew($data, $id);
+            return;
+        }
+        if ($this->session->customerIn($data) !== '') {
+            $this->session->impersonation()->store($data, $id);
             return;
         }
         $this->store($this->session->user, $data, $id, since: null);
@@ -279,7 +316,7 @@ final class Login
      *
      * @param array<mixed> $data
      */
-    private function joinDuplicate(string $user, array $data, #[\SensitiveParameter] string $id): bool
+    public function joinDuplicate(string $user, array $data, #[\SensitiveParameter] string $id): bool
     {
         if (!$this->isDerived($id)) {
             return false;
@@ -326,7 +363,7 @@ final class Login
         if ($this->replacesDevice) {
             array_push($options, 'MAX', 0, 'EVICT');
         }
-        $record = $session->draft($id, $user, $data);
+        $record = $this->draft($id, $user, $data);
         $isRotated = $session->renewal()->rotate($id, $user, $record, $options, $since, $this->isDerived($id));
         if (!$isRotated) {
             return false;
@@ -347,6 +384,7 @@ final class Login
     private function startNewSession(string $user, array $data, #[\SensitiveParameter] string $id): void
     {
         $previousId = $this->session->isStored() ? $this->session->id : null;
+        $previousUser = $this->session->user;
         try {
             // Read the previous session before the new one can evict it, and again afterwards. An update of all
             // sessions that runs in between would otherwise reach only the previous one.
@@ -363,7 +401,7 @@ final class Login
             }
             $this->applyConcurrentChanges($previous?->concurrent);
         } finally {
-            $this->endPreviousSession($previousId, $user, $id);
+            $this->endPreviousSession($previousId, $previousUser, $user, $id);
         }
     }
 
@@ -397,12 +435,16 @@ final class Login
     /** Ends the previous session if the new one is stored under `$id`. This also runs after an exception. */
     private function endPreviousSession(
         #[\SensitiveParameter] ?string $previousId,
+        string $previousUser,
         string $user,
         #[\SensitiveParameter] string $id,
     ): void {
         $session = $this->session;
         if ($previousId !== null && $session->id === $id) {
-            $session->site->destroy($previousId, isOwn: true);
+            $hadSession = $session->site->destroy($previousId, isOwn: true);
+            if ($hadSession && $previousUser !== '') {
+                $session->site->users()->explain($previousId, Users::REPLACED_BY_LOGIN);
+            }
             return;
         }
         // A page has acted as another user, has stored that, and now fails to switch back. The browser must not stay
@@ -431,7 +473,7 @@ final class Login
         }
     }
 
-    private function isDerived(#[\SensitiveParameter] string $id): bool
+    public function isDerived(#[\SensitiveParameter] string $id): bool
     {
         return $this->duplicate?->id === $id;
     }

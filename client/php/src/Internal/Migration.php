@@ -44,8 +44,10 @@ final class Migration
         if ($user === '') {
             // A session that looks anonymous may contain an undetected login. Migrate it with SESSION.SAVE, the only
             // command that rejects such a session after SESSION.REVOKEALL.
-            $args = ['SESSION.SAVE', $site->namespace, $id, 'NX', 'IDLE', $session->lifetime(), ...$site->meta()];
-            $fields = $session->draft($id, '', $data)->changesFrom(new Record(), $site->codec);
+            $args = ['SESSION.SAVE', $site->namespace, $id, 'NX', 'IDLE', $session->lifetime()];
+            $record = $session->draft($id, '', $data);
+            $record->meta = $site->meta();
+            $fields = $record->changesFrom(new Record(), $site->codec);
             try {
                 $site->connection->callWithRetry([...$args, 'AUTHAT', $since, ...$fields]);
                 return;

@@ -24,16 +24,20 @@ final class Record
     public bool $isPartial = false;
     /** @var array<string> All fields as the server has sent them, if this record comes from a read. */
     public array $raw = [];
+    /** @var array<string, string> The metadata to send with this record. */
+    public array $meta = [];
 
     /**
      * @param array<string> $fields
      * @param int|null $lifetime the session's custom lifetime in seconds, if any
+     * @param string $actingAs the meta `acting_as`: whom the session's user impersonates, or an empty string
      */
     public function __construct(
         public array $fields = [],
         public readonly ?int $lifetime = null,
         public readonly string $digest = '',
         public readonly ?Grace $grace = null,
+        public string $actingAs = '',
     ) {
     }
 
@@ -80,7 +84,7 @@ final class Record
      * Builds the command options that save the changed fields.
      *
      * @param array<true> $omitted the fields to leave out, as keys
-     * @return list<string|int> the options DEL and FIELDS that turn `$old` into this record
+     * @return list<string|int> the options DEL, META and FIELDS that turn `$old` into this record
      */
     public function changesFrom(self $old, Codec $codec, array $omitted = []): array
     {
@@ -92,6 +96,10 @@ final class Record
         }
         $gone = array_keys(array_diff_key($before, $after));
         $changed = Connection::pairs('FIELDS', $codec->encrypted(array_diff_assoc($after, $before)));
+        $meta = $this->actingAs === $old->actingAs ? $this->meta : ['acting_as' => $this->actingAs] + $this->meta;
+        if ($meta) {
+            $changed = [...Connection::pairs('META', $meta), ...$changed];
+        }
         return $gone ? ['DEL', \count($gone), ...$gone, ...$changed] : $changed;
     }
 

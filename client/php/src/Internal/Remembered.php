@@ -162,9 +162,10 @@ final class Remembered
             return false;
         }
         // Switch only once the data is stored. A cookie for a session without its user's key would log the device out.
-        $record = $this->session->draft($device->id, $user, $data);
+        $record = $this->session->login()->draft($device->id, $user, $data);
+        $record->meta += $this->site->meta();
         try {
-            $version = $device->write('SET', $this->site->meta(), $record);
+            $version = $device->write('SET', [], $record);
         } catch (StoreException $e) {
             if (!$e->isOverLimit()) {
                 throw $e;
@@ -214,7 +215,7 @@ final class Remembered
             $e->throwUnless('NOSESSION');
             return false;
         }
-        $record = $this->session->draft($id, $user, $data);
+        $record = $this->session->login()->draft($id, $user, $data);
         $isRotated = $device->renewal()->rotate($id, $user, $record, ['REAUTH'], $this->session->start);
         if (!$isRotated) {
             return false;

@@ -63,6 +63,21 @@ final class Renewal
     }
 
     /**
+     * Replaces the id without a grace period. Returns false if the session has ended or already has a newer id.
+     *
+     * @param array<mixed> $data
+     * @param bool $isDerived see rotate()
+     */
+    public function replaceAtOnce(array $data, #[\SensitiveParameter] string $id, bool $isDerived): bool
+    {
+        $session = $this->session;
+        // The id of an earlier renewal may still be in its grace period.
+        $this->hidesWrites = true;
+        $record = $session->draft($id, $session->user, $data, $session->record->grace);
+        return $this->rotate($id, $session->user, $record, ['GRACE', 0], isDerived: $isDerived);
+    }
+
+    /**
      * Returns the grace-period data to store with a write under `$id`, by the rule "a renewal hides new data".
      *
      * @param array<string> $fields
@@ -145,7 +160,8 @@ final class Renewal
         $isLogin = $options[0] !== 'GRACE';
         $setsLifetime = $isLogin || $record->lifetime !== $session->record->lifetime;
         $lifetimes = $setsLifetime ? $site->lifetimes($record, $user) : [];
-        array_push($options, 'TO', $id, ...$site->meta(), ...$lifetimes);
+        $record->meta += $site->meta();
+        array_push($options, 'TO', $id, ...$lifetimes);
         try {
             $reply = $this->sendRotate($user, $record, $options, $since, Site::NO_REUSE);
         } catch (StoreException $e) {

@@ -14,8 +14,8 @@ use Cloakroom\StoreException;
  *
  * A request reads with open() and saves with commit(). update() tells what happens if the session has ended meanwhile.
  *
- * Login, Renewal, Remembered, Counter and Migration build on this class. Requests that only read and save do not load
- * them.
+ * Login, Renewal, Impersonation, Remembered, Counter and Migration build on this class. Requests that only read and
+ * save do not load them.
  */
 final class Session
 {
@@ -58,6 +58,16 @@ final class Session
     public readonly RequestStart $start;
     /** @var array<string, int>|null The session's timestamps at the last read, until the lifetime is updated. */
     public ?array $times = null;
+    /** Whether reads extend nothing, and the response leaves the cookie alone. A write or a logout ends this. */
+    public bool $isPassive = false;
+    /** The label of `$userRead`. */
+    public string $labelRead = '';
+    /** Why the framework, not the user, is logging the session out. The history shows it. */
+    public ?string $logoutDetail = null;
+    /** Whether an impersonation goes on without its key. That is so where the framework announces each login. */
+    public bool $outlastsKey = false;
+    /** This is null unless the request has needed it. */
+    public ?Impersonation $impersonation = null;
 
     /** Whether a login marker lets this request start a session although it is late. */
     private bool $isAdmitted = false;
@@ -90,6 +100,44 @@ final class Session
         return $this->renewal ??= new Renewal($this);
     }
 
+    public function impersonation(): Impersonation
+    {
+        return $this->impersonation ??= new Impersonation($this);
+    }
+
+    /**
+     * Whether the session is impersonated, or the data may begin an impersonation.
+     *
+     * @param array<mixed> $data
+     */
+    public function mayImpersonate(array $data): bool
+    {
+        $site = $this->site;
+        return $this->record->actingAs !== ''
+            || ($site->impersonatorKey !== null && isset($data[$site->impersonatorKey]))
+            || $site->customer?->__invoke($data) !== null;
+    }
+
+    /**
+     * Returns whose session the data belongs in. During an impersonation, that is the employee.
+     *
+     * @param array<mixed> $data
+     */
+    public function userOf(array $data): string
+    {
+        return $this->mayImpersonate($data) ? $this->impersonation()->ownerOf($data) : $this->site->userOf($data);
+    }
+
+    /**
+     * Returns the user who is impersonated in the data, or an empty string.
+     *
+     * @param array<mixed> $data
+     */
+    public function customerIn(array $data): string
+    {
+        return $this->mayImpersonate($data) ? $this->impersonation()->customerOf($this->userOf($data), $data) : '';
+    }
+
     /**
      * Reads the session, and returns whether it exists. An unknown id is never adopted.
      *
@@ -106,6 +154,9 @@ final class Session
             }
             return $record === null ? false : $record->belongsTo($id);
         };
+        if ($this->isPassive && !\in_array('NOTOUCH', $options, true)) {
+            $options[] = 'NOTOUCH';
+        }
         try {
             $reply = $this->site->call('GET', $id, $options, $expected, Site::NO_REUSE);
         } catch (StoreException $e) {
@@ -124,18 +175,32 @@ final class Session
         if ($record === null) {
             throw new StoreException('The reply is incomplete');
         }
+        $meta = Connection::map($row['meta']);
+        $record->actingAs = $meta['acting_as'] ?? '';
         if ($record->grace !== null) {
             $record->fields = $record->grace->view($id, $record->fields);
         }
         $this->begin($id, $row['user'], $row['version'], $record);
         $this->handle = $row['handle'];
         $this->times = $row;
-        $this->userRead ??= $this->user;
+        if ($this->userRead === null) {
+            $this->userRead = $this->user;
+            $this->labelRead = $meta['user_label'] ?? '';
+        }
+        if ($this->state === State::Superseded) {
+            // The old id may see the data from before an impersonation has begun or ended.
+            $data = $this->site->codec->decode($this->impersonation()->reveal());
+            $record->actingAs = $this->customerIn($data);
+        }
         return true;
     }
 
-    /** Reloads the session. If it has ended or was logged out meanwhile, the stale data can no longer be saved. */
-    public function reopen(): void
+    /**
+     * Reloads the session. If it has ended or was logged out meanwhile, the stale data can no longer be saved.
+     *
+     * @param list<string> $options as for open()
+     */
+    public function reopen(array $options = []): void
     {
         if ($this->state === State::New) {
             return;
@@ -144,7 +209,7 @@ final class Session
         $user = $this->user;
         $hadEnded = $this->state === State::Ended;
         $endedUser = $user === '' ? $this->endedUser : $user;
-        $exists = $this->open($id);
+        $exists = $this->open($id, $options);
         $wasLoggedOut = $user !== '' && $user !== $this->user;
         if ($exists && !$hadEnded && !$wasLoggedOut) {
             return;
@@ -160,12 +225,25 @@ final class Session
     /** @return array<mixed> */
     public function data(): array
     {
-        $data = $this->site->codec->decode($this->record->fields);
+        $fields = $this->record->actingAs === '' ? $this->record->fields : $this->impersonation()->reveal();
+        $data = $this->site->codec->decode($fields);
         if (\count($data) < \count($this->record->fields)) {
             $this->record->fields = array_intersect_key($this->record->fields, $data);
             $this->record->isPartial = true;
         }
-        return $this->site->onlyOf($this->user, $data);
+        return $this->withoutOtherUsers($data);
+    }
+
+    /**
+     * Returns the data without the keys that identify someone other than the session's user or his customer.
+     *
+     * @param array<mixed> $data
+     * @return array<mixed>
+     */
+    public function withoutOtherUsers(array $data): array
+    {
+        $isOwn = $this->mayImpersonate($data) && $this->impersonation()->isOwn($data);
+        return $isOwn ? $data : $this->site->onlyOf($this->user, $data);
     }
 
     /** @return array<string> the application's fields, as this request has last read or written them */
@@ -288,6 +366,10 @@ final class Session
      */
     public function removeUser(array $data): void
     {
+        $this->isPassive = false;
+        if ($this->mayImpersonate($data)) {
+            $this->impersonation()->hasLoggedOut = true;
+        }
         if ($this->isUnsavedLogin()) {
             // There was no room for the login's data, so there is none for an anonymous session either.
             $this->site->destroy($this->id, isOwn: true);
@@ -308,6 +390,7 @@ final class Session
     /** Ends the session, by the rule "a logout ends all ids". The request goes on with a new anonymous session. */
     public function logOut(): void
     {
+        $this->isPassive = false;
         $id = null;
         if ($this->isStored()) {
             $this->login()->beforeOwnEnd();
@@ -321,6 +404,7 @@ final class Session
             return;
         }
         $hadSession = $this->site->destroy($id, isOwn: true);
+        $this->explainLogout($id);
         // If nothing has ended, another request may have logged in, and its cookie must stay.
         $this->reset(cookieWasReplaced: !$hadSession);
     }
@@ -364,7 +448,7 @@ final class Session
     /** Whether the response must neither set nor delete the session's cookie. */
     public function leavesCookie(): bool
     {
-        return $this->isStored() ? !$this->isCurrent() : $this->cookieWasReplaced;
+        return $this->isPassive || ($this->isStored() ? !$this->isCurrent() : $this->cookieWasReplaced);
     }
 
     /** Whether the server has, or has had, a session under `$id`. */
@@ -424,7 +508,8 @@ final class Session
     /** @param array<mixed> $data */
     public function draft(#[\SensitiveParameter] string $id, string $user, array $data, ?Grace $grace = null): Record
     {
-        return $this->recordOf($id, $user, $this->site->codec->encode($data), $grace);
+        [$fields, $customer] = $this->encode($user, $data);
+        return $this->recordOf($id, $user, $fields, $grace, $customer);
     }
 
     /**
@@ -467,6 +552,8 @@ final class Session
         assert($other->isCurrent());
         $lifetime = $this->newLifetime;
         $record = new Record($read->fields, $other->record->lifetime, $other->record->digest, $other->record->grace);
+        $record->actingAs = $other->record->actingAs;
+        $this->isPassive = false;
         $this->adopt($other->id, $other->user, $other->version, $record);
         $this->handle = $other->handle;
         $this->newLifetime = $lifetime;
@@ -490,10 +577,11 @@ final class Session
         string $condition,
         RequestStart|int|null $since,
     ): bool {
-        $record = $this->draft($id, $user, $data);
+        $record = $user === '' ? $this->draft($id, $user, $data) : $this->login()->draft($id, $user, $data);
+        $record->meta += $this->site->meta();
         $reply = $this->site->callAsLogin([
             'SESSION.PUT', $this->site->namespace, $id, $user, $condition, ...$this->site->lifetimes($record, $user),
-            ...$this->site->meta(), ...$record->changesFrom(new Record(), $this->site->codec),
+            ...$record->changesFrom(new Record(), $this->site->codec),
         ], $user, $since);
         if (!$reply) {
             return false;
@@ -543,6 +631,7 @@ final class Session
      */
     public function write(string $command, array $options, ?Record $record = null, ?\Closure $send = null): mixed
     {
+        $this->isPassive = false;
         $send ??= $this->site->call(...);
         if ($record !== null) {
             array_push($options, ...$record->changesFrom($this->record, $this->site->codec, $this->updated));
@@ -582,15 +671,34 @@ final class Session
      *
      * @param array<string> $fields
      */
-    public function recordOf(#[\SensitiveParameter] string $id, string $user, array $fields, ?Grace $grace): Record
-    {
+    public function recordOf(
+        #[\SensitiveParameter] string $id,
+        string $user,
+        array $fields,
+        ?Grace $grace,
+        ?string $actingAs = null,
+    ): Record {
         if ($grace !== null) {
             $grace = $this->renewal()->hide($grace, $id, $fields);
         }
         $lifetime = $this->canContinueAs($user) ? $this->chosenLifetime() : $this->newLifetime;
         // A superseded id must not replace the digest of the current one.
         $digest = $grace?->has($id) ? $this->record->digest : Ids::digest($id);
-        return new Record($fields, $lifetime, $digest, $grace);
+        return new Record($fields, $lifetime, $digest, $grace, $actingAs ?? $this->record->actingAs);
+    }
+
+    /**
+     * @param array<mixed> $data
+     * @return array{array<string>, string} the fields to store in a session of `$user`, and whom he acts as
+     */
+    private function encode(string $user, array $data): array
+    {
+        $fields = $this->site->codec->encode($data);
+        if (!$this->mayImpersonate($data)) {
+            return [$fields, ''];
+        }
+        $customer = $this->impersonation()->customerOf($user, $data);
+        return [$this->impersonation->hide($fields, $user, $customer), $customer];
     }
 
     /** @param array<mixed> $data */
@@ -601,9 +709,14 @@ final class Session
                 $this->create($this->id, '', $data);
             }
         } elseif ($this->state !== State::Ended) {
-            $fields = $this->site->codec->encode($data);
-            if ($this->differsFrom($fields)) {
-                $this->update($this->recordOf($this->id, $this->user, $fields, $this->record->grace), $this->user);
+            [$fields, $customer] = $this->encode($this->user, $data);
+            $isSwitch = $customer !== $this->record->actingAs;
+            if ($isSwitch && $this->state === State::Superseded) {
+                // Only the current id may enter or leave an impersonation.
+                $this->state = State::Ended;
+            } elseif ($isSwitch || $this->differsFrom($fields)) {
+                $record = $this->recordOf($this->id, $this->user, $fields, $this->record->grace, $customer);
+                $this->update($record, $this->user);
             }
         }
     }
@@ -613,8 +726,13 @@ final class Session
     {
         assert($user === '');
         $options = ['LOGOUT', ...$this->site->lifetimes($record, $user)];
+        if ($this->labelRead !== '') {
+            // Servers before 0.7.0 would leave the label in the anonymous session.
+            $record->meta['user_label'] = '';
+        }
         try {
             $version = $this->write('SET', $options, $record);
+            $this->explainLogout($this->id);
             $this->adoptWrite($version, $user, $record);
             $this->handle = null;
             $this->seen = $version;
@@ -627,6 +745,14 @@ final class Session
             }
         }
         return $this->state !== State::Ended;
+    }
+
+    private function explainLogout(#[\SensitiveParameter] string $id): void
+    {
+        if ($this->logoutDetail !== null && $this->user !== '') {
+            $this->site->users()->explain($id, $this->logoutDetail);
+        }
+        $this->logoutDetail = null;
     }
 
     /** Records a write that has given the session `$version`. Each skipped version is another request's write. */

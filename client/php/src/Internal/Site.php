@@ -27,6 +27,12 @@ final class Site
     public ?\Closure $route = null;
     /** @var (\Closure(): ?array<string, ?string>)|null Likewise returns its headers, by lowercase name. */
     public ?\Closure $headers = null;
+    /** The session key that holds the employee during an impersonation. */
+    public ?string $impersonatorKey = null;
+    /** @var (\Closure(array<mixed>): ?string)|null Finds the customer in data whose user is still the employee. */
+    public ?\Closure $customer = null;
+    /** @var (\Closure(array<mixed>, string): mixed)|null Gets the data and the user of a login, and gives its label. */
+    public ?\Closure $label = null;
 
     /** @var array<string, array{array<string>, int}> The fields and versions that read() returned, by id digest. */
     private array $reads = [];
@@ -166,7 +172,7 @@ final class Site
         if (!$session->isStored()) {
             throw new StoreException('NOSESSION no session has this id');
         }
-        $user = $this->userOf($data);
+        $user = $session->userOf($data);
         [$read, $seen] = $this->reads[Ids::digest($id)] ?? [[], 0];
         $merges = $user !== '' && $read;
         if ($merges) {
@@ -207,7 +213,12 @@ final class Site
      */
     public function userOf(array $data): string
     {
-        $user = $data ? ($this->user)($data) : null;
+        return self::idOf($data ? ($this->user)($data) : null, 'user');
+    }
+
+    /** Returns the id of the user whom an option has found, or an empty string if there is none. */
+    public static function idOf(mixed $user, string $option): string
+    {
         $id = match (true) {
             !$user && $user !== 0 && $user !== '0' => '',
             \is_array($user), $user instanceof \__PHP_Incomplete_Class => self::idIn((array) $user),
@@ -216,7 +227,7 @@ final class Site
         };
         // Accept Stringable objects too, because a user id may be an object such as a UUID.
         if (!\is_string($id) && !\is_int($id) && !$id instanceof \Stringable) {
-            throw new \UnexpectedValueException('The user of the session has no id: set the option "user"');
+            throw new \UnexpectedValueException("The $option of the session has no id: set the option \"$option\"");
         }
         return (string) $id;
     }
@@ -246,11 +257,11 @@ final class Site
         return $this->userOf($rest) === '' ? $rest : [];
     }
 
-    /** @return list<string|int> */
+    /** @return array<string, string> the metadata that describes the request's device */
     public function meta(): array
     {
         $cut = static fn (mixed $value): string => substr((string) $value, 0, 512);
-        return Connection::pairs('META', array_map($cut, ($this->meta)()));
+        return array_map($cut, ($this->meta)());
     }
 
     /** @return list<string> the FROM option, which records the client's address when the session is read */

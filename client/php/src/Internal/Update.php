@@ -90,6 +90,17 @@ final class Update
         return $changes;
     }
 
+    /**
+     * Returns the changes for an impersonated session. A key may be the employee's or the customer's, so it is removed.
+     *
+     * @param array<?string> $changes
+     * @return array<null>
+     */
+    public static function removals(array $changes): array
+    {
+        return array_fill_keys(array_keys($changes), null);
+    }
+
     public static function storedWhole(string $why): \LogicException
     {
         return new \LogicException("updateAllDevices() cannot change a session that is stored whole: $why");
@@ -103,7 +114,7 @@ final class Update
      */
     private function updateSessions(Users $users, string $user, \Closure $userOf): array
     {
-        $sessions = $users->fields($user);
+        [$sessions, $impersonated] = $users->fields($user);
         $login = $this->keys->login($user);
         $changes = [];
         for ($round = 0; $round < self::MAX_ROUNDS; $round++) {
@@ -112,21 +123,45 @@ final class Update
                 // The user has no session that shows which fields store the keys.
                 $changes = $login ? $this->changesFor($login, $userOf) : $this->changes;
             }
-            $count = $users->update($user, ['ALL', ...Changes::options($changes, $this->codec)]);
-            $before = $sessions;
-            $sessions = $users->fields($user);
-            if (!array_diff_key($before, $sessions) && !array_diff_key($sessions, $before)) {
+            $count = $this->send($users, $user, $changes, array_keys($sessions), $impersonated);
+            [$before, $impersonatedBefore] = [$sessions, $impersonated];
+            [$sessions, $impersonated] = $users->fields($user);
+            $hasChanged = array_diff_key($before, $sessions) || array_diff_key($sessions, $before);
+            if (!$hasChanged && !array_diff($impersonated, $impersonatedBefore)) {
                 break;
             }
         }
         // Superseded ids read preserved values, which must change too.
         foreach ($sessions as $handle => $fields) {
-            $shown = (new Grace($fields))->changesToShow($changes);
+            $own = in_array("$handle", $impersonated, true) ? self::removals($changes) : $changes;
+            $shown = (new Grace($fields))->changesToShow($own);
             if ($shown) {
                 $users->update($user, ['HANDLE', $handle, ...Changes::options($shown, $this->codec)]);
             }
         }
         return [$count, $changes];
+    }
+
+    /**
+     * Sends the changes, and returns the number of sessions. No value may reach an impersonated one even for a moment.
+     *
+     * @param array<?string> $changes
+     * @param list<string|int> $handles
+     * @param list<string> $impersonated
+     */
+    private function send(Users $users, string $user, array $changes, array $handles, array $impersonated): int
+    {
+        $options = Changes::options($changes, $this->codec);
+        if (!$impersonated) {
+            return $users->update($user, ['ALL', ...$options]);
+        }
+        $removals = Changes::options(self::removals($changes), $this->codec);
+        $count = 0;
+        foreach ($handles as $handle) {
+            $own = in_array("$handle", $impersonated, true) ? $removals : $options;
+            $count += $users->update($user, ['HANDLE', $handle, ...$own]);
+        }
+        return $count;
     }
 
     /**

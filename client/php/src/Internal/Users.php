@@ -13,6 +13,13 @@ use Cloakroom\StoreException;
 /** @internal The commands that act on all of a user's sessions. An empty user id matches no sessions. */
 final class Users
 {
+    public const DEVICE_ENDED = 'device logged out';
+    public const OTHERS_ENDED = 'other devices logged out';
+    public const ALL_ENDED = 'logged out everywhere';
+    public const PASSWORD_CHANGED = 'password changed';
+    public const ID_REPLACED = 'session id replaced';
+    public const REPLACED_BY_LOGIN = 'replaced by a login';
+
     /** The page size is large, because a listing can miss a session that is used between two pages. */
     private const PAGE = 1000;
 
@@ -23,20 +30,20 @@ final class Users
     /**
      * @param (\Closure(): array<string, ?string>)|null $more returns metadata that extends or overrides `agent` and
      *     `ip`
-     * @return list<string|int> the option META, which describes the device of the request
+     * @return array<string, string> the metadata that describes the device of the request
      */
     public static function meta(?\Closure $more): array
     {
         $meta = ($more ? $more() : [])
             + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''];
-        return Connection::pairs('META', array_map(static fn ($value) => substr((string) $value, 0, 512), $meta));
+        return array_map(static fn ($value) => substr((string) $value, 0, 512), $meta);
     }
 
     /** @param list<mixed> $reply one entry from the history of ended sessions */
-    public static function endedOf(array $reply): Ended
+    private static function endedOf(array $reply): Ended
     {
         $row = Connection::map($reply);
-        $rest = [$row['created'], $row['seen'], $row['ended'], ...self::deviceOf($row)];
+        $rest = [$row['created'], $row['seen'], $row['ended'], ...self::deviceOf($row), $row['detail'] ?? null];
         return new Ended($row['user'], $row['handle'], $row['reason'], $row['by'], ...$rest);
     }
 
@@ -58,23 +65,33 @@ final class Users
         return $untilMs > 0 ? intdiv($untilMs, 1000) : null;
     }
 
-    /** @return array<array<string>> the fields of each session, by handle */
+    /** @return array{array<array<string>>, list<string>} the fields of each session by handle, and the impersonated */
     public function fields(string $user): array
     {
         $sessions = [];
+        $impersonated = [];
         foreach ($this->devices($user) as $device) {
             $reply = $this->call('READ', $user, [$device->handle]);
             if ($reply) {
                 $sessions[$device->handle] = Connection::map(Connection::map($reply)['fields']);
             }
+            if ($device->actingAs !== null) {
+                $impersonated[] = $device->handle;
+            }
         }
-        return $sessions;
+        return [$sessions, $impersonated];
     }
 
     /** @param list<string|int> $options the options of SESSION.UPDATE */
     public function update(string $user, array $options): int
     {
         return $this->connection->callWithRetry(['SESSION.UPDATE', $this->namespace, $user, ...$options]);
+    }
+
+    public function why(#[\SensitiveParameter] string $id): ?Ended
+    {
+        $reply = $this->connection->call(['SESSION.WHY', $id, 'NS', $this->namespace]);
+        return $reply ? self::endedOf($reply) : null;
     }
 
     /** @return list<Ended> */
@@ -103,11 +120,40 @@ final class Users
         return isset($row['updated']) ? [$row['version'], array_fill_keys($names, true)] : null;
     }
 
+    /** Returns the seconds until the session of a token ends, or null if there is none. This does not extend it. */
+    public function secondsLeft(#[\SensitiveParameter] string $id): ?int
+    {
+        $args = ['SESSION.GET', $id, 'NODATA', 'NOTOUCH', 'NS', $this->namespace];
+        try {
+            $row = Connection::map($this->connection->call($args, optional: ['NOREUSE' => [], 'WITHTTL' => []]) ?? []);
+        } catch (StoreException $e) {
+            $e->throwUnless('REPLACED');
+            return null;
+        }
+        return $row ? max(0, intdiv($row['ttl'] ?? OlderServer::ttl($row['deadline']), 1000)) : null;
+    }
+
+    /** Tells the history why the store or the framework has just logged a session out. No error fails the request. */
+    public function explain(#[\SensitiveParameter] string $id, string $detail): void
+    {
+        if (isset($this->connection->lacks['EXPLAIN'])) {
+            return;
+        }
+        try {
+            $this->connection->call(['SESSION.EXPLAIN', $id, $detail, 'NS', $this->namespace]);
+        } catch (StoreException $e) {
+            if ($e->is('ERR', 'NOPERM')) {
+                $this->connection->lacks['EXPLAIN'] = true;
+            }
+        }
+    }
+
     /** @param list<string|int> $which the options of SESSION.REVOKE */
-    public function revoke(string $user, array $which): int
+    public function revoke(string $user, array $which, string $reason): int
     {
         try {
-            return $this->call('REVOKE', $user, $which) ?? 0;
+            $optional = $reason === '' ? [] : ['REASON' => [Text::cut($reason)]];
+            return $this->call('REVOKE', $user, $which, $optional) ?? 0;
         } finally {
             if ($user !== '' && $which[0] === 'ALL') {
                 RequestStart::restartFor($user);
@@ -116,15 +162,16 @@ final class Users
     }
 
     /** Ends all of a user's sessions but one. Its handle still finds that session after its id has been replaced. */
-    public function revokeOthers(string $user, ?string $handle, #[\SensitiveParameter] string $id): int
+    public function revokeOthers(string $user, ?string $handle, #[\SensitiveParameter] string $id, string $reason): int
     {
         try {
-            return $this->revoke($user, $handle === null ? ['ALL', 'EXCEPT', $id] : ['ALL', 'EXCEPTHANDLE', $handle]);
+            $except = $handle === null ? ['EXCEPT', $id] : ['EXCEPTHANDLE', $handle];
+            return $this->revoke($user, ['ALL', ...$except], $reason);
         } catch (StoreException $e) {
             if (!OlderServer::lacksExceptHandle($e)) {
                 throw $e;
             }
-            return $this->revokeOthers($user, handle: null, id: $id);
+            return $this->revokeOthers($user, handle: null, id: $id, reason: $reason);
         }
     }
 
@@ -155,12 +202,15 @@ final class Users
         return $rows;
     }
 
-    /** @param list<string|int> $args */
-    private function call(string $command, string $user, array $args = []): mixed
+    /**
+     * @param list<string|int> $args
+     * @param array<string, list<string>> $optional see Connection::call()
+     */
+    private function call(string $command, string $user, array $args = [], array $optional = []): mixed
     {
         if ($user === '') {
             return null;
         }
-        return $this->connection->call(["SESSION.$command", $this->namespace, $user, ...$args]);
+        return $this->connection->call(["SESSION.$command", $this->namespace, $user, ...$args], optional: $optional);
     }
 }

@@ -104,6 +104,12 @@ final class CookieDevices
         return $end === null ? null : $this->limitedTo($cookie, $end);
     }
 
+    /** Queues one of the browser's cookies with its old end. CookieLinks then gives it the session's secret. */
+    public function sendAgain(Recaller $cookie): void
+    {
+        $this->withOldEnd($cookie, mayHaveDuplicate: true)?->queue(secret: null);
+    }
+
     /** Ends the cookie's device, after a logout or login. Another host's running session only loses its secret. */
     public function unlinkCookie(Recaller $cookie): void
     {

@@ -4,7 +4,6 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
-use Cloakroom\Internal\CookieScope;
 use Cloakroom\Internal\Relink;
 use Cloakroom\Internal\Remembered;
 use Cloakroom\Internal\Session;
@@ -12,29 +11,25 @@ use Cloakroom\StoreException;
 use Symfony\Component\HttpFoundation\Response;
 
 /**
- * @internal Follows one request's remember cookies. It resumes their device, links new ones and ends old ones.
+ * @internal Links the remember cookies of a response to the device, and ends the secrets of old ones.
  *
- * The cookies of all guards share the device's secret. Only the guard that owns the session resumes it.
+ * The cookies of all guards share the device's secret.
  *
- *     an automatic login    beforeRecall(), takeRecaller(), logIn(), and cancelLogin() if the server refuses it
+ *     an automatic login    see IncomingCookies
  *     any other login       beforeLogin(), afterLogin()
  *     a logout              afterLogout()
- *     a device call         sendAgain(), endCopies()
+ *     a device call         endCopies()
  *     the save              linkCookies(), which acts on what the others have recorded
  *     the response          afterResponse(), for cookies that a guard has rejected or the application has deleted
  */
 final class CookieLinks
 {
+    public readonly IncomingCookies $incoming;
+    public readonly CookieDevices $devices;
+
     private readonly Remembered $server;
-    private readonly CookieDevices $devices;
     /** @var array<string, Recaller> The cookies as they came with the request, by name. */
     private readonly array $received;
-    /** @var array<string, true> The names of the cookies that beforeRecall() has checked, as keys. */
-    private array $checked = [];
-    /** @var array<string, Recaller> The cookies with which a guard may be about to log in, by the guard's key. */
-    private array $offered = [];
-    /** The cookie of the latest automatic login. */
-    private ?Recaller $used = null;
     /** Whether the user who owns the session has logged in since the last linkCookies(). */
     private bool $hasLoggedIn = false;
     /** Whether the next linkCookies() must replace the device's secret, although nobody has logged in. */
@@ -49,119 +44,7 @@ final class CookieLinks
         $this->server = new Remembered($session);
         $this->devices = new CookieDevices($session, $this->server, $rememberMe);
         $this->received = Recaller::received();
-    }
-
-    /** Prepares a cookie for its guard, which has found no user in the session. */
-    public function beforeRecall(string $name): void
-    {
-        $cookie = $this->received[$name] ?? null;
-        if ($cookie === null || isset($this->checked[$name])) {
-            return;
-        }
-        if ($this->session->leavesCookie()) {
-            // Resuming the session would end the id that is on its way to the browser.
-            request()->cookies->remove($name);
-            return;
-        }
-        $owner = $this->devices->ownerOf($cookie);
-        $this->checked[$name] = true;
-        if ($owner !== null) {
-            $this->offerLinked($cookie);
-        } elseif ($cookie->secret === null || $this->server->isUnavailable) {
-            $this->offerUnlinked($cookie);
-        } elseif ($this->server->wasJustReplaced($cookie->secret)) {
-            // This is a late tab. A visitor's session would overwrite the id that the other tab has got.
-            $this->session->cookieWasReplaced = !$this->session->isStored();
-            request()->cookies->remove($name);
-        } elseif ($this->mayHaveSuccessor($cookie)) {
-            request()->cookies->remove($name);
-        } else {
-            // All devices of the cookie's user have ended.
-            Recaller::delete($name);
-        }
-    }
-
-    /**
-     * Returns the cookie with which a guard is logging in, if the login is an automatic one.
-     *
-     * @param array<string, mixed> $logins has the keys of the guards that have logged in
-     * @param array<mixed> $attributes
-     */
-    public function takeRecaller(array $logins, array $attributes): ?Recaller
-    {
-        $cookie = count($logins) === 1 ? $this->offered[key($logins)] ?? null : null;
-        $this->offered = array_diff_key($this->offered, $logins);
-        $guard = $cookie ? Recaller::guardNamed($cookie->guard) : null;
-        // In Laravel 13, viaRemember() stays true after the guard has rejected the cookie's password hash.
-        $isUsed = $guard?->viaRemember() && $guard->hasUser() && self::isLoggedIn($cookie, $attributes);
-        $this->used = $isUsed ? $cookie : null;
-        return $this->used;
-    }
-
-    /**
-     * Stores an automatic login. Throws REVOKED if the cookie's device has ended.
-     *
-     * @param string $user who owns the session afterwards
-     * @param array<mixed> $data
-     */
-    public function logIn(Recaller $cookie, string $user, array $data): void
-    {
-        $session = $this->session;
-        $owner = $this->devices->ownerOf($cookie);
-        $scope = $this->devices->scopeOf($cookie);
-        $isShared = $scope->isWider() || $this->devices->isForeign($cookie);
-        if ($user === $session->user) {
-            // The cookie's guard does not own the session, so its login only adds a privilege.
-            $session->renewal()->grant($data, $session->makeId($user));
-        } elseif ($user === $owner && !$isShared) {
-            $this->resumeDevice($cookie, $user, $data);
-        } else {
-            $browser = [$cookie->value, request()->header('Cookie'), request()->userAgent(), request()->ip()];
-            $overrules = fn (): bool => $this->overrulesRevocation($cookie);
-            $issued = min($cookie->issued ?? Remembered::EARLIEST, self::nowMs());
-            $this->server->logInWithout($browser, $user, $data, $issued, $overrules);
-        }
-        if ($isShared) {
-            $scope->warn();
-        } elseif ($session->user !== '' && $session->user !== $owner && !$this->server->isUnavailable) {
-            // The cookie is not linked to this session yet.
-            $this->sendAgain($cookie);
-        }
-    }
-
-    /**
-     * Cancels an automatic login that the server has refused, because an exception would break every page that checks
-     * the user. Returns false for any other login or error.
-     *
-     * @param array<string, mixed> $logins has the keys of the guards that have logged in
-     */
-    public function cancelLogin(array $logins, StoreException $error): bool
-    {
-        $cookie = $this->used;
-        $isRefused = $error->is('BLOCKED', 'REVOKED') || $error->isOverLimit();
-        if ($cookie === null || !isset($logins[$cookie->key()]) || !$isRefused) {
-            return false;
-        }
-        $guard = Recaller::guardNamed($cookie->guard);
-        if ($error->isOverLimit()) {
-            // The cookie stays, and works once there is room.
-            $this->session->wasLoginOverLimit = true;
-        } elseif ($cookie->secret === null || !$this->mayHaveSuccessor($cookie)) {
-            // The server forgets a block or revocation sooner than the browser forgets the cookie.
-            if ($cookie->secret === null && $error->is('REVOKED')) {
-                (new RememberMe($cookie->guard))->forgetUpTo($guard->getUser(), $cookie);
-            } elseif ($cookie->secret === null) {
-                (new RememberMe($cookie->guard))->forget($guard->getUser(), [], kept: null);
-            }
-            $this->rememberMe->forgetThisDevice();
-        }
-        // Reset the guard directly: forgetUser() is missing in Laravel 8, and would leave viaRemember() true.
-        $resetGuard = function (): void {
-            $this->user = null;
-            $this->viaRemember = false;
-        };
-        $resetGuard->call($guard);
-        return true;
+        $this->incoming = new IncomingCookies($session, $rememberMe, $this->server, $this->devices, $this->received);
     }
 
     /** Lets the login of the session's owner continue the browser's device. */
@@ -209,12 +92,6 @@ final class CookieLinks
         }
     }
 
-    /** Queues one of the browser's cookies with its old end. linkCookies() then gives it the session's secret. */
-    public function sendAgain(Recaller $cookie): void
-    {
-        $this->devices->withOldEnd($cookie, mayHaveDuplicate: true)?->queue(secret: null);
-    }
-
     /** Has linkCookies() replace the device's secret, which locks out the copies of its cookies. */
     public function endCopies(): void
     {
@@ -249,7 +126,7 @@ final class CookieLinks
     /** Warns if a guard has remembered a login with a cookie in another format than Laravel's. */
     public function expectCookie(string $guard): void
     {
-        if ($this->used === null && !in_array($guard, array_column(Recaller::queued(), 'guard'), true)) {
+        if ($this->incoming->used === null && !in_array($guard, array_column(Recaller::queued(), 'guard'), true)) {
             $this->warn("the guard \"$guard\" has its own format for it");
         }
     }
@@ -288,7 +165,7 @@ final class CookieLinks
      */
     public function afterResponse(Response $response): void
     {
-        $gone = array_column(array_filter($this->offered, $this->wasRejected(...)), null, 'name');
+        $gone = $this->incoming->rejected();
         foreach ($response->headers->getCookies() as $cookie) {
             $name = $cookie->getName();
             if ($cookie->isCleared() && isset($this->received[$name])) {
@@ -309,35 +186,6 @@ final class CookieLinks
         }
     }
 
-    /** Whether deleting a cookie whose secret has ended could hit a newer one, or one that works at another host. */
-    private function mayHaveSuccessor(Recaller $cookie): bool
-    {
-        $owner = array_column($this->received, 'user', 'guard')[$this->rememberMe->guard] ?? null;
-        return $owner === null
-            || $this->devices->scopeOf($cookie)->mayWorkElsewhere($cookie->issuer)
-            || $this->session->site->users()->devices($owner);
-    }
-
-    /** Whether a guard has not logged in with a linked cookie because it is invalid. No event tells that. */
-    private function wasRejected(Recaller $cookie): bool
-    {
-        $guard = Recaller::guardNamed($cookie->guard);
-        if ($cookie->secret === null || $guard === null || $guard->hasUser()) {
-            return false;
-        }
-        if ($guard->viaRemember()) {
-            // Laravel 13 has found the token, but rejected the password hash.
-            return true;
-        }
-        try {
-            $cookie = (new RememberMe($cookie->guard))->updated($cookie) ?? $cookie;
-            return $guard->getProvider()->retrieveByToken($cookie->user, $cookie->token) === null;
-        } catch (\Exception) {
-            // A failure of the database is no rejection.
-            return false;
-        }
-    }
-
     /** Laravel leaves the cookie at a login without "remember me". The same user then stays remembered. */
     private function outlastsLogin(Recaller $cookie): bool
     {
@@ -349,50 +197,6 @@ final class CookieLinks
         return $owner === $this->session->user;
     }
 
-    private function offerUnlinked(Recaller $cookie): void
-    {
-        $updated = (new RememberMe($cookie->guard))->pastCutoff($cookie);
-        if ($updated !== null) {
-            request()->cookies->set($cookie->name, $updated->value);
-        }
-        $this->offered[$cookie->key()] = $updated ?? $cookie;
-    }
-
-    /** Lets the guard accept a cookie whose device is still there. */
-    private function offerLinked(Recaller $cookie): void
-    {
-        // The end of another device may have changed the user's remember token, which the guard compares.
-        $cookie = (new RememberMe($cookie->guard))->updated($cookie) ?? $cookie;
-        request()->cookies->set($cookie->name, $cookie->text($cookie->secret, $cookie->issuer));
-        $this->offered[$cookie->key()] = $cookie;
-        if ($cookie->guard !== $this->rememberMe->guard && $this->session->user === '') {
-            // Let the owner's guard resume the device first, so that this login becomes part of it.
-            Recaller::guardNamed($this->rememberMe->guard)?->user();
-        }
-    }
-
-    /** @param array<mixed> $data */
-    private function resumeDevice(Recaller $cookie, string $user, array $data): void
-    {
-        $isResumed = $this->server->resumeDevice($cookie->secret, $user, $data);
-        if (!$isResumed) {
-            throw new StoreException('REVOKED the device has been logged out');
-        }
-    }
-
-    /**
-     * Whether a cookie may log in although its user has had a revocation. It may if its device has survived that. One
-     * without a date also may as long as no cookie can get a secret, or each would be refused after any revocation.
-     */
-    private function overrulesRevocation(Recaller $cookie): bool
-    {
-        $site = $this->session->site;
-        if ($this->devices->ownerOf($cookie) !== null) {
-            return CookieScope::namespaceOf($cookie->issuer, $site) === $site->namespace;
-        }
-        return $cookie->issued === null && ($this->server->isUnavailable || !$this->server->canIssue());
-    }
-
     /**
      * @param array<string, Recaller> $issued
      * @param array<string, Recaller> $others the cookies that are only sent again if their secret changes
@@ -402,7 +206,7 @@ final class CookieLinks
         $cookies = $issued + $others;
         $linkable = array_filter($cookies, fn (Recaller $each): bool => !$this->devices->scopeOf($each)->isWider());
         // Take the time first. If secretFor() then finds the session, every revocation that ends it is later.
-        $now = self::nowMs();
+        $now = Recaller::nowMs();
         $sessionSecret = $this->secretFor($linkable, $issued);
         foreach ($cookies as $name => $cookie) {
             $secret = isset($linkable[$name]) ? $sessionSecret : null;
@@ -503,7 +307,7 @@ final class CookieLinks
             $this->server->endSecret();
             return;
         }
-        $isAutomatic = $this->used !== null && !$this->hasLoggedIn;
+        $isAutomatic = $this->incoming->used !== null && !$this->hasLoggedIn;
         if (!$isAutomatic || !$error->isOverLimit()) {
             // Another request has renewed or ended the session, and only the current id gets a secret.
             $error->throwUnless('NOSESSION');
@@ -570,7 +374,9 @@ final class CookieLinks
     /** @param array<mixed> $attributes */
     private function staysValid(Recaller $cookie, array $attributes): bool
     {
-        $isLoggedIn = self::isLoggedIn($cookie, $attributes);
+        $session = $this->session;
+        $isImpersonators = $session->record->actingAs !== '' && $cookie->guard === $this->rememberMe->guard;
+        $isLoggedIn = $isImpersonators ? $cookie->user === $session->user : $cookie->isLoggedIn($attributes);
         if (!$this->hasLoggedIn) {
             return $isLoggedIn;
         }
@@ -590,16 +396,5 @@ final class CookieLinks
     private function warn(string $reason): void
     {
         ($this->session->site->log)(Remembered::UNLINKED_WARNING . ": $reason");
-    }
-
-    private static function nowMs(): int
-    {
-        return (int) ceil(microtime(true) * 1000);
-    }
-
-    /** @param array<mixed> $attributes */
-    private static function isLoggedIn(Recaller $cookie, array $attributes): bool
-    {
-        return (string) ($attributes[$cookie->key()] ?? '') === $cookie->user;
     }
 }

@@ -11,6 +11,8 @@ enum IdChangeKind
     case Login;
     /** Another guard's user has logged in, or the application has called reauth(). */
     case Reauth;
+    /** The employee enters or leaves an impersonation, or logs in on the customer's pages without his password. */
+    case Impersonation;
     /** The application has called regenerate(). */
     case Renewal;
     /** It has done so right after a login. The id stays, because a duplicate login may be about to join it. */

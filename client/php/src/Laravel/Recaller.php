@@ -87,6 +87,22 @@ final class Recaller
         return 'login_' . substr($this->name, strlen('remember_'));
     }
 
+    /**
+     * Whether the cookie's guard has its user in the session.
+     *
+     * @param array<mixed> $attributes
+     */
+    public function isLoggedIn(array $attributes): bool
+    {
+        return (string) ($attributes[$this->key()] ?? '') === $this->user;
+    }
+
+    /** Returns the present time in the unit of `$issued`. */
+    public static function nowMs(): int
+    {
+        return (int) ceil(microtime(true) * 1000);
+    }
+
     public function withToken(#[\SensitiveParameter] string $token): self
     {
         $value = "$this->user|$token|$this->hash";

@@ -12,7 +12,7 @@ use Illuminate\Support\Str;
 /**
  * @internal Invalidates "remember me" cookies that have no secret, by replacing the user's remember token.
  *
- * The new token keeps the first half of the old one. So CookieLinks can still accept the cookie of a device that has
+ * The new token keeps the first half of the old one. So the store can still accept the cookie of a device that has
  * not ended, but none from before the application or Laravel replaced the whole token.
  *
  * If the server refuses a revoked cookie, only the token's end changes, to a *cutoff*: that cookie's time of issue.
@@ -127,7 +127,7 @@ final class RememberMe
         }
         foreach (Recaller::queued() + Recaller::received() as $cookie) {
             if ($cookie?->user === "{$user->getAuthIdentifier()}" && self::descends($token, $cookie->token)) {
-                $kept->sendAgain($cookie->withToken($token));
+                $kept->devices->sendAgain($cookie->withToken($token));
             }
         }
     }

@@ -7,8 +7,10 @@ namespace Cloakroom\Laravel;
 use Cloakroom\Device;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\State;
+use Cloakroom\Internal\Users;
 use Cloakroom\StoreException;
 use Illuminate\Contracts\Auth\Authenticatable;
+use Illuminate\Session\Middleware\AuthenticateSession;
 use Symfony\Component\HttpFoundation\Cookie;
 use Symfony\Component\HttpFoundation\Response;
 
@@ -38,8 +40,10 @@ final class RequestState
     public ?string $loginId = null;
     /** @var array<string, mixed> the keys of guards whose login is not stored yet, with their previous values */
     public array $logins = [];
-    /** Whether a guard has accepted a password. */
-    public bool $hasCheckedPassword = false;
+    /** @var array<string, string> The users whose passwords the guards have accepted, by guard. */
+    public array $checkedPasswords = [];
+    /** This is null unless the request has had to do with an impersonation. */
+    public ?Impersonation $impersonation = null;
     /** The state of the "remember me" cookies, once the request has needed it. */
     public ?CookieLinks $links = null;
 
@@ -61,13 +65,73 @@ final class RequestState
         public readonly Session $session,
         private readonly ?string $received,
         private readonly RememberMe $rememberMe,
+        private readonly Guards $guards,
     ) {
+        $session->outlastsKey = true;
         $this->hasOutdatedFields = PreviousKeys::outdatedFields($session) !== [];
     }
 
     public function links(): CookieLinks
     {
         return $this->links ??= new CookieLinks($this->session, $this->rememberMe);
+    }
+
+    public function impersonation(): Impersonation
+    {
+        return $this->impersonation ??= new Impersonation($this->session, $this->guards);
+    }
+
+    /**
+     * Whether a guard's login in the attributes only enters, continues or leaves an impersonation.
+     *
+     * @param array<mixed> $attributes
+     */
+    public function isImpersonation(array $attributes): bool
+    {
+        return $this->session->mayImpersonate($attributes) && $this->impersonation()->covers($attributes);
+    }
+
+    /**
+     * Records that a guard is about to set its key, and returns the attributes. An earlier logout is saved first.
+     *
+     * @param array<mixed> $attributes
+     * @return array<mixed>
+     */
+    public function beforeGuardLogin(array $attributes, string $key, mixed $user): array
+    {
+        $session = $this->session;
+        if ($session->impersonation !== null || $session->mayImpersonate($attributes)) {
+            $checked = $this->checkedPasswords[preg_replace(Guards::KEY, '$1', $key)] ?? null;
+            $hasPassword = $checked !== null && $checked === (string) $user;
+            $attributes = $this->impersonation()->beforeGuardLogin($attributes, $key, $user, $hasPassword);
+        }
+        // A worker that lacks the encryption key finds no user in the session. That is no logout, and the remember
+        // cookie must still work. Neither is the logout with which a plugin enters or leaves an impersonation.
+        $hasUser = $session->site->userOf($session->data()) !== '';
+        if ($hasUser && !$this->isImpersonation([$key => $user] + $attributes)) {
+            $this->saveLogout($attributes);
+        }
+        $this->logins += [$key => $attributes[$key] ?? null];
+        return $attributes;
+    }
+
+    public function afterLogout(string $guard): void
+    {
+        $this->session->isPassive = false;
+        // No event tells that AuthenticateSession has found another password hash.
+        $callers = array_column(debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 16), 'class', 'function');
+        if (($callers['logout'] ?? null) === AuthenticateSession::class) {
+            $this->session->logoutDetail = Users::PASSWORD_CHANGED;
+        }
+        $this->links()->afterLogout($guard);
+    }
+
+    /** Returns the seconds until the browser drops the cookie, if this response does not extend that. */
+    public function cookieEndsIn(): ?int
+    {
+        $session = $this->session;
+        $isKnown = $this->cookieSent > 0 && ($session->chosenLifetime() || !config('session.expire_on_close'));
+        return $session->isPassive && $isKnown ? $this->cookieSent + $session->lifetime() - time() : null;
     }
 
     /** @return array<mixed> */
@@ -105,7 +169,7 @@ final class RequestState
      */
     public function hasNewLogin(array $attributes): bool
     {
-        $user = $this->session->site->userOf($attributes);
+        $user = $this->session->userOf($attributes);
         if ($user === $this->session->endedUser) {
             return false;
         }
@@ -129,7 +193,8 @@ final class RequestState
      */
     public function saveLogout(array $attributes): void
     {
-        if ($this->session->user !== '' && $this->session->site->userOf($attributes) === '') {
+        if ($this->session->user !== '' && $this->session->userOf($attributes) === '') {
+            $this->impersonation = null;
             $this->session->removeUser($this->data($attributes));
         }
     }
@@ -197,7 +262,8 @@ final class RequestState
     public function watchPassword(string $guard, Authenticatable $user): void
     {
         $isGuards = static fn (string|int $name): bool => str_starts_with("$name", "remember_{$guard}_");
-        if (!array_filter(request()->cookies->keys(), $isGuards)) {
+        // The customer's password has nothing to do with the employee's cookie.
+        if ($this->session->record->actingAs !== '' || !array_filter(request()->cookies->keys(), $isGuards)) {
             return;
         }
         if (($this->watchedUsers[$guard] ?? null)?->getAuthIdentifier() !== $user->getAuthIdentifier()) {
@@ -254,8 +320,8 @@ final class RequestState
     public function changeId(array $attributes, array $logins, #[\SensitiveParameter] ?string $id, bool $reauth): void
     {
         $data = $this->data($attributes, sendsCookie: true);
-        $user = $this->session->site->userOf($data);
-        $recaller = $this->links?->takeRecaller($logins, $attributes);
+        $user = $this->session->userOf($data);
+        $recaller = $this->links?->incoming->takeRecaller($logins, $attributes);
         if ($recaller !== null) {
             $this->logInAutomatically($recaller, $user, $data);
             return;
@@ -263,6 +329,7 @@ final class RequestState
         match ($this->classifyIdChange($user, $data, $logins, $reauth)) {
             IdChangeKind::Login => $this->logIn($user, $data, $logins, $id),
             IdChangeKind::Reauth => $this->reauth($user, $data, $logins, $id, $reauth),
+            IdChangeKind::Impersonation => $this->switchUser($data, $id),
             IdChangeKind::Renewal => $this->session->renewal()->renew($data, $id ?? $this->session->makeId($user)),
             IdChangeKind::None => null,
         };
@@ -369,14 +436,24 @@ final class RequestState
     private function classifyIdChange(string $user, array $data, array $logins, bool $reauth): IdChangeKind
     {
         $session = $this->session;
+        if (($logins || $reauth) && $this->isImpersonation($data)) {
+            return IdChangeKind::Impersonation;
+        }
         // Setting the owner's key counts as a login, even for the same user.
-        if ($user !== $session->user || $user !== $session->site->userOf(array_diff_key($data, $logins))) {
+        if ($user !== $session->user || $user !== $session->userOf(array_diff_key($data, $logins))) {
             return IdChangeKind::Login;
         }
         if ($logins || $reauth) {
             return IdChangeKind::Reauth;
         }
         return $session->id === $this->loginId ? IdChangeKind::None : IdChangeKind::Renewal;
+    }
+
+    /** @param array<mixed> $data */
+    private function switchUser(array $data, #[\SensitiveParameter] ?string $id): void
+    {
+        $this->impersonation()->store($data, $id);
+        $this->loginId = $id === null ? $this->session->id : null;
     }
 
     /** @param array<mixed> $data */
@@ -388,7 +465,7 @@ final class RequestState
             // A linked cookie resumes its device, which evicts no other.
             $this->otherDevices = [];
         }
-        $this->links->logIn($recaller, $user, $data);
+        $this->links->incoming->logIn($recaller, $user, $data);
     }
 
     /**
@@ -405,11 +482,12 @@ final class RequestState
         }
         // As in Auth::login(Auth::user()). If the browser drops this reply, its old remember cookie is the way back in.
         $isRepeated = $user === $session->user && isset($this->watchedUsers[$this->rememberMe->guard])
-            && !$this->hasCheckedPassword;
+            && !$this->checkedPasswords;
         $this->links()->beforeLogin();
         $newId = $id ?? $session->login()->derivedId($user) ?? $session->makeId($user);
         $session->login()->logIn($user, $data, $newId);
         $this->links->afterLogin($isRepeated);
+        $this->impersonation = null;
         $this->loginId = $id === null ? $session->id : null;
     }
 

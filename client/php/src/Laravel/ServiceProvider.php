@@ -66,17 +66,17 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         );
         $events->listen(
             Validated::class,
-            static function () use ($store): void {
+            static function (Validated $event) use ($store): void {
                 $state = $store()?->requestState();
                 if ($state !== null) {
-                    $state->hasCheckedPassword = true;
+                    $state->checkedPasswords[$event->guard] = "{$event->user->getAuthIdentifier()}";
                 }
             },
         );
         $events->listen(
             [Logout::class, CurrentDeviceLogout::class],
             static function (Logout|CurrentDeviceLogout $event) use ($store): void {
-                $store()?->requestState()?->links()->afterLogout($event->guard);
+                $store()?->requestState()?->afterLogout($event->guard);
             },
         );
         $events->listen(

@@ -9,10 +9,14 @@ use Cloakroom\Internal\Keys;
 /** @internal The keys of Laravel's session. */
 final class SessionKeys implements Keys
 {
+    public function __construct(private readonly string $impersonatorKey)
+    {
+    }
+
     public function whyRefused(string|int $key): ?string
     {
         return match (true) {
-            (bool) preg_match('/^login_.+_[0-9a-f]{40}$/D', "$key") => self::HOLDS_USER,
+            $key === $this->impersonatorKey, (bool) preg_match(Guards::KEY, "$key") => self::HOLDS_USER,
             str_contains("$key", '.') => 'a top-level key is stored whole, so set or remove all of it',
             default => null,
         };

@@ -34,6 +34,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $takeOver = $options['take_over'] ?? $options['takeover'] ?? null;
         $json = $this->usesJson();
         $rememberMe = new RememberMe($this->guard);
+        $guards = new Guards($this->guard, $options['impersonator'] ?? null);
         // Jobs and console commands have a fake request, with no cookies and no real address.
         $address = static fn (): ?string => request()->cookies->has($config['cookie']) ? request()->ip() : null;
         $store = $this->connection($options['connection'] ?? $config['connection'] ?? null);
@@ -42,7 +43,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $site = new Site(
             $store,
             $namespace,
-            isset($options['user']) ? $options['user'](...) : $this->userOfGuard(...),
+            isset($options['user']) ? $options['user'](...) : $guards->user(...),
             fn (): int => (int) ($this->config['session.lifetime'] * 60),
             fn (): array => ['agent' => request()->userAgent(), 'ip' => request()->ip()]
                 + $rememberMe->meta($this->driver('cloakroom')->all()),
@@ -53,11 +54,14 @@ final class SessionManager extends \Illuminate\Session\SessionManager
             Store::HOUSEKEEPING,
             ($options['record_addresses'] ?? false) ? $address : null,
         );
+        $site->impersonatorKey = $guards->impersonatorKey;
+        $site->customer = isset($options['user']) ? null : $guards->customer(...);
+        $site->label = isset($options['label']) ? self::label($options['label'], $guards) : null;
         $site->secret = (string) $this->config['app.key'];
         $site->previousSecrets = array_values(array_filter((array) $this->config['app.previous_keys']));
         $site->route = static fn (): string => request()->method() . ' ' . request()->url();
         $site->headers = static fn (): array => array_map(current(...), request()->headers->all());
-        return new Store($config['cookie'], $site, new Handler($site, $json), $rememberMe);
+        return new Store($config['cookie'], $site, new Handler($site, $json), $rememberMe, $guards);
     }
 
     /**
@@ -83,13 +87,17 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         return new Codec($this->container['encrypter']->encryptString(...), $decrypt, $classes);
     }
 
-    /** @param array<mixed> $data */
-    private function userOfGuard(array $data): mixed
+    /** @return \Closure(array<mixed>, string): mixed see Site::$label */
+    private static function label(mixed $option, Guards $guards): \Closure
     {
-        $keys = preg_grep('/^login_' . preg_quote($this->guard, '/') . '_[0-9a-f]{40}$/', array_keys($data));
-        $id = $keys ? $data[reset($keys)] : null;
-        // A guard stores the user's id, which may be an object such as a UUID.
-        return $id instanceof \Stringable ? "$id" : $id;
+        // A string is always an attribute, although `name` or `mail` might be a function's name too.
+        if (!is_string($option) && !is_callable($option)) {
+            throw new \InvalidArgumentException('The option "label" must be an attribute of the user, or a callable');
+        }
+        return static function (array $data, string $id) use ($option, $guards): mixed {
+            $user = $guards->find($id);
+            return $user === null ? null : (is_string($option) ? data_get($user, $option) : $option($user));
+        };
     }
 
     /** @param array{since: int|string, keep?: bool} $options */

@@ -48,6 +48,7 @@ final class Store extends \Illuminate\Session\Store
         private readonly Site $site,
         Handler $handler,
         private readonly RememberMe $rememberMe,
+        private readonly Guards $guards,
     ) {
         parent::__construct($name, $handler);
     }
@@ -137,7 +138,7 @@ final class Store extends \Illuminate\Session\Store
         }
         if ($state->logins) {
             // migrate() has left this login unsaved, because the request's earlier login has ended.
-            if ($isOwner) {
+            if ($isOwner && $state->session->customerIn($this->attributes) === '') {
                 $state->session->login()->allow();
             }
             $this->changeId($state);
@@ -162,13 +163,17 @@ final class Store extends \Illuminate\Session\Store
     {
         $this->requestState();
         $stored = $this->readFromHandler();
+        $session = $this->state->session;
+        if ($session->record->actingAs !== '' && $this->state->impersonation()->logOutIfPasswordChanged($stored)) {
+            $this->id = $session->id;
+            $stored = [];
+        }
         $this->attributes = array_replace($this->attributes, $stored);
         if (!isset($this->attributes['_token'])) {
             $this->regenerateToken();
         }
-        $session = $this->state->session;
         $cookieIsDead = !$session->isStored() && $session->cookieId === request()->cookies->get($this->name);
-        if ($cookieIsDead && $this->rememberMe->hasUnlinked()) {
+        if ($cookieIsDead && !$session->isPassive && $this->rememberMe->hasUnlinked()) {
             // An unlinked cookie would log this device in again, although it was ended on purpose.
             $reason = $this->whyEnded()?->reason;
             if (in_array($reason, ['revoked', 'blocked', 'cap'], true)) {
@@ -189,7 +194,7 @@ final class Store extends \Illuminate\Session\Store
         $state->loginId = null;
         // Return the pending login's id, because a middleware may build the cookie before saving the session.
         if ($state->hasNewLogin($this->attributes)) {
-            $state->nextId ??= $state->session->makeId($this->site->userOf($this->attributes));
+            $state->nextId ??= $state->session->makeId($state->session->userOf($this->attributes));
         }
         return $state->nextId ?? $this->id;
     }
@@ -203,7 +208,7 @@ final class Store extends \Illuminate\Session\Store
         } elseif ($state && is_string($key) && !isset($this->attributes[$key]) && str_starts_with($key, 'login_')) {
             $recaller = 'remember_' . substr($key, strlen('login_'));
             if (request()->cookies->has($recaller)) {
-                $state->links()->beforeRecall($recaller);
+                $state->links()->incoming->beforeRecall($recaller);
             }
         }
         return parent::get($key, $default);
@@ -219,8 +224,8 @@ final class Store extends \Illuminate\Session\Store
         $values = is_string($key) ? [$key => $value] : $key;
         if ($state !== null && is_array($values)) {
             foreach ($values as $name => $user) {
-                if ($user !== null && preg_match('/^login_.+_[0-9a-f]{40}$/D', "$name")) {
-                    $this->beforeGuardLogin($state, $name);
+                if ($user !== null && preg_match(Guards::KEY, "$name")) {
+                    $this->attributes = $state->beforeGuardLogin($this->attributes, $name, $user);
                 }
             }
         }
@@ -256,6 +261,12 @@ final class Store extends \Illuminate\Session\Store
         if ($this->id !== $state->session->id) {
             throw new \LogicException('Call start() after setId(), or migrate() for a new id');
         }
+        if ($state->session->isPassive && !Passive::hasChanges($state, $this->attributes)) {
+            $this->started = false;
+            return;
+        }
+        $state->session->isPassive = false;
+        $state->impersonation?->keepRememberCookies($this->attributes);
         $recallers = $this->rememberMe->takeQueued();
         $this->ageFlashData();
         $state->saveLogout($this->attributes);
@@ -312,12 +323,13 @@ final class Store extends \Illuminate\Session\Store
         $start = $firstLogin->start ?? RequestStart::current(RequestStart::ofProcess());
         $cookieId = $this->id === $this->madeId ? null : $this->id;
         $session = new Session($this->site, $cookieId, $firstLogin, $start);
+        $session->isPassive = ($this->serving || request()->route() !== null) && Passive::marks(request());
         if ($cookieId === null) {
             $session->id = $this->id;
         } else {
             $this->openOrMigrate($session);
         }
-        $this->state = new RequestState($session, $this->received, $this->rememberMe);
+        $this->state = new RequestState($session, $this->received, $this->rememberMe, $this->guards);
         $this->id = $session->id;
         $this->madeId = null;
         $this->owner = $this->serving ? null : \WeakReference::create(request());
@@ -359,20 +371,9 @@ final class Store extends \Illuminate\Session\Store
         return array_intersect_assoc($fields, $own);
     }
 
-    /** Records that a guard is about to set its key. A logout that came before it is saved first. */
-    private function beforeGuardLogin(RequestState $state, string $key): void
-    {
-        // A worker that lacks the encryption key finds no user in the session. That is no logout, and the remember
-        // cookie must still work.
-        if ($this->site->userOf($state->session->data()) !== '') {
-            $state->saveLogout($this->attributes);
-        }
-        $state->logins += [$key => $this->attributes[$key] ?? null];
-    }
-
     private function logInOrRenew(RequestState $state): bool
     {
-        if ($state->logins) {
+        if ($state->logins && !$state->isImpersonation($this->attributes)) {
             $hasEnded = $state->session->login()->hasEnded();
             if ($hasEnded) {
                 // Leave the login to afterLogin(). Only the guard's Login event shows that the user authenticated
@@ -384,7 +385,7 @@ final class Store extends \Illuminate\Session\Store
         try {
             return $this->changeId($state);
         } catch (StoreException $e) {
-            $isCancelled = $state->links?->cancelLogin($logins, $e);
+            $isCancelled = $state->links?->incoming->cancelLogin($logins, $e);
             if (!$isCancelled) {
                 throw $e;
             }
@@ -396,6 +397,7 @@ final class Store extends \Illuminate\Session\Store
     {
         $state->session->logOut();
         $this->id = $state->session->id;
+        $state->impersonation = null;
         $state->exposed = false;
         $state->logins = [];
         $state->nextId = null;
@@ -415,16 +417,21 @@ final class Store extends \Illuminate\Session\Store
         $state->logins = [];
         $state->nextId = null;
         $oldId = $session->id;
-        $user = $this->site->userOf($this->attributes);
+        $user = $session->userOf($this->attributes);
+        $isImpersonation = $state->isImpersonation($this->attributes);
+        $session->isPassive = false;
         try {
             $this->unanswered()->saveLogout($this->attributes);
             $state->changeId($this->attributes, $logins, $id, $reauth);
         } catch (\Throwable $e) {
             $isStored = $session->id !== $oldId && $session->user === $user;
-            if (!$isStored) {
+            if (!$isStored && $isImpersonation) {
+                // A plugin has logged the guard out first, which the final save must not take for a logout.
+                $this->attributes = $state->attributes();
+            } elseif (!$isStored) {
                 $restored = array_filter($logins, static fn (mixed $user): bool => $user !== null);
                 $restored += array_diff_key($this->attributes, $logins);
-                $this->attributes = $this->site->onlyOf($session->user, $restored);
+                $this->attributes = $session->withoutOtherUsers($restored);
             }
             throw $e;
         } finally {
@@ -484,6 +491,22 @@ final class Store extends \Illuminate\Session\Store
         return $this->requestState()?->session;
     }
 
+    private function ownEndsIn(): ?int
+    {
+        return $this->state->cookieEndsIn();
+    }
+
+    private function shownUser(Session $session): string
+    {
+        if ($session->record->actingAs === '') {
+            return $session->user;
+        }
+        if ($this->guards->hasForeignCustomer($this->attributes)) {
+            throw new \LogicException('The impersonated user has no devices, because her guard owns no sessions');
+        }
+        return $session->record->actingAs;
+    }
+
     private function beforeRevoking(string $user): void
     {
         $devices = [];
@@ -504,7 +527,7 @@ final class Store extends \Illuminate\Session\Store
 
     private function sessionKeys(): SessionKeys
     {
-        return new SessionKeys();
+        return new SessionKeys($this->guards->impersonatorKey);
     }
 
     private function afterUpdate(array $changes): void

@@ -47,6 +47,17 @@ enum Caller
         return $isCalledByScript ? self::Application : self::Shutdown;
     }
 
+    /** Whether session_start() is running without `read_and_close`, which polls without extending a session. */
+    public static function staysOpen(): bool
+    {
+        foreach (debug_backtrace(0, self::SEARCHED_FRAMES + 1) as $frame) {
+            if ($frame['function'] === 'session_start' && !isset($frame['class'])) {
+                return empty($frame['args'][0]['read_and_close']);
+            }
+        }
+        return false;
+    }
+
     public function starts(): bool
     {
         return $this === self::Start || $this === self::SymfonyStart || $this === self::Reset;

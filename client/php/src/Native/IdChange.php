@@ -59,6 +59,7 @@ final class IdChange
         $state = $this->state;
         $session = $this->session;
         $state->open = false;
+        $session->isPassive = false;
         if ($this->keepsId) {
             return;
         }
@@ -78,7 +79,7 @@ final class IdChange
     public function makeId(): string
     {
         $user = $this->state->user();
-        $isLogin = $this->isReauth || $user !== $this->session->user;
+        $isLogin = $this->isReauth || $user !== $this->session->user || $this->isSwitch($this->state->fields());
         if ($isLogin && !$this->state->bySymfony) {
             return $this->derivedId($user) ?? $this->session->makeId($user);
         }
@@ -156,6 +157,11 @@ final class IdChange
         }
         $id = $this->state->nextId;
         assert($id !== null);
+        if ($this->isSwitch($data)) {
+            $id = $this->mayMove() ? $this->loginId($this->session->user, $data) : $id;
+            $this->session->impersonation()->store($data, $id);
+            return;
+        }
         // SimpleSAMLphp regenerates the id to keep a request out of an existing session, and expects that session to
         // remain valid under the old id.
         if ($this->state->chooseIds && !$this->endsOldId) {
@@ -324,6 +330,12 @@ final class IdChange
         if ($this->session->user !== $state->userOf($state->undo)) {
             $this->session->logOut();
         }
+    }
+
+    /** @param array<mixed> $data */
+    private function isSwitch(array $data): bool
+    {
+        return $this->session->mayImpersonate($data) && $this->session->impersonation()->isChangedBy($data);
     }
 
     /** Whether Symfony can still be given another id than PHP's. */

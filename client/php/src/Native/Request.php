@@ -32,11 +32,17 @@ final class Request
     public ?string $givenId = null;
     /** @var list<string> The response headers from before session_start() added its cookie. */
     public array $headers = [];
+    /** Whether the application has called passive(). */
+    public bool $isPassive = false;
 
     /** In a CLI worker, the user who was logged in under the same id at the previous session_start(). */
     private string $previousUser = '';
     /** Whether Symfony started the session, in which case it asks the handler for the cookie's id. */
     private bool $bySymfony = false;
+    /** Whether the running session_start() is that of a passive request. */
+    private bool $startsPassive = false;
+    /** @var list<string> The options with which the running session_start() reads. */
+    private array $readOptions = [];
     private readonly mixed $time;
     /** The size of PHP's output buffer before the handler enlarged it, or 0 if there was none. */
     private ?int $usualBuffer = null;
@@ -67,7 +73,7 @@ final class Request
     }
 
     /** @param RequestStart|null $start the request's start, if a framework has reported it */
-    public function beforeStart(Caller $caller, ?RequestStart $start): void
+    public function beforeStart(Caller $caller, ?RequestStart $start, bool $isPassive): void
     {
         if ($caller !== Caller::Reset) {
             if (PHP_SAPI === 'cli') {
@@ -76,6 +82,10 @@ final class Request
             $this->bySymfony = $caller === Caller::SymfonyStart && ($this->chooseIds || PHP_SAPI !== 'cli');
         }
         $this->start = $start ?? $this->start;
+        $this->startsPassive = $isPassive;
+        $this->readOptions = $caller === Caller::Start && !Caller::staysOpen() ? ['NOTOUCH'] : [];
+        // A worker that does not report its requests may serve another one at each session_start().
+        $this->isPassive = $this->isPassive && $this->start !== null;
         $this->givenId = session_id();
         $this->state = null;
         $this->headers = headers_list();
@@ -84,6 +94,7 @@ final class Request
     public function newState(#[\SensitiveParameter] ?string $cookieId = null): RequestState
     {
         $session = new Session($this->site, $cookieId, $this->firstLogin, $this->start);
+        $session->isPassive = $this->startsPassive;
         return new RequestState($session, $this->chooseIds && !$this->bySymfony, $this->bySymfony, $this->splitBags);
     }
 
@@ -95,7 +106,7 @@ final class Request
         $session = $state->session;
         try {
             if ($known || $session->cookieId === null) {
-                $session->reopen();
+                $session->reopen($this->readOptions);
             } else {
                 $state = $this->open($state, $id);
             }
@@ -223,7 +234,7 @@ final class Request
     private function open(RequestState $state, #[\SensitiveParameter] string $id): RequestState
     {
         $session = $state->session;
-        $exists = $session->open($id, $this->site->from());
+        $exists = $session->open($id, [...$this->readOptions, ...$this->site->from()]);
         if (!$exists) {
             return $this->findElsewhere($state, $id);
         }

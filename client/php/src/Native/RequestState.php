@@ -125,6 +125,7 @@ final class RequestState
             throw Cookie::tooLateError();
         }
         $this->session->chooseLifetime($seconds);
+        $this->session->isPassive = false;
         $this->hasNewLifetime = true;
         unset($_SESSION[Bags::REMEMBERED]);
     }
@@ -228,8 +229,11 @@ final class RequestState
                 $this->session->chooseLifetime($age);
             }
             $data ??= $this->fields();
-            $this->store($data);
-            $this->stored = $data;
+            if (!$this->session->isPassive || !PassiveSave::skips($this, $data)) {
+                $this->session->isPassive = false;
+                $this->store($data);
+                $this->stored = $data;
+            }
             if ($this->bySymfony && !$_SESSION) {
                 $this->keepCookieOfEmptySession();
             }
@@ -305,6 +309,7 @@ final class RequestState
         $renews = $this->nextId !== null;
         $isUserFinal = $user === $session->user || ($renews && $this->idChange()->announcesLogin);
         if (!$isUserFinal && !$session->isStored()) {
+            $session->isPassive = false;
             return false;
         }
         if (!$isUserFinal) {
@@ -314,7 +319,7 @@ final class RequestState
         }
         // The page may write to the session after the headers are sent, so create it now. The browser has no session
         // cookie that this could overwrite.
-        if (!$session->isStored() && $this->cookie->received === null) {
+        if (!$session->isStored() && $this->cookie->received === null && !$session->isPassive) {
             $session->commit([]);
             $this->cookie->send($session->id, $session->chosenLifetime());
         }
@@ -352,7 +357,7 @@ final class RequestState
     public function userOf(array $data): string
     {
         try {
-            $user = $this->session->site->userOf($data);
+            $user = $this->session->userOf($data);
         } catch (\UnexpectedValueException $e) {
             if (!$this->lacksClasses($data)) {
                 throw $e;
@@ -436,6 +441,9 @@ final class RequestState
     private function keepCookieOfEmptySession(): void
     {
         $session = $this->session;
+        if ($session->isPassive && $session->cookieId === null) {
+            return;
+        }
         $keepsCookie = $session->concurrentWrites > 0 || $this->leavesCookie();
         if (!$keepsCookie && $session->state === State::Anonymous) {
             $keepsCookie = $session->site->justReplaced($session->id) !== null;

@@ -14,8 +14,22 @@ use Cloakroom\Symfony\Bags;
  */
 final class SessionKeys implements Keys
 {
-    public function __construct(private readonly string|\Closure $user, private readonly bool $splitBags)
+    public function __construct(
+        private readonly string|\Closure $user,
+        private readonly ?string $impersonator,
+        private readonly bool $splitBags,
+    ) {
+    }
+
+    /** Throws unless the option `impersonator` can be a key of its own. */
+    public static function checkImpersonator(string $key, string|\Closure|null $user): void
     {
+        if ($user === null) {
+            throw new \InvalidArgumentException('The option "impersonator" needs the option "user"');
+        }
+        if ($key === '' || $key === $user) {
+            throw new \InvalidArgumentException('The option "impersonator" must name another session key than "user"');
+        }
     }
 
     public function whyRefused(string|int $key): ?string
@@ -28,7 +42,7 @@ final class SessionKeys implements Keys
         };
         return match (true) {
             !$fits => "the session.serialize_handler \"$format\" cannot store such a name",
-            str_starts_with("$key", '_security_') => self::HOLDS_USER,
+            $key === $this->impersonator, str_starts_with("$key", '_security_') => self::HOLDS_USER,
             (bool) preg_match('/^(_sf2_|_symfony_flashes)/', "$key") => 'it belongs to Symfony',
             default => null,
         };

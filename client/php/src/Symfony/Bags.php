@@ -91,8 +91,14 @@ final class Bags
      */
     public static function isDormant(array $fields, Site $site): bool
     {
+        return (self::secondsUntilDormant($fields, $site) ?? 0) < 0;
+    }
+
+    /** @param array<mixed> $fields */
+    public static function secondsUntilDormant(array $fields, Site $site): ?int
+    {
         $idle = time() - ($fields[self::METADATA]['u'] ?? time()) - self::LAST_USED_SECONDS;
-        return isset($fields[self::REMEMBERED]) && $idle > $site->seconds(null);
+        return isset($fields[self::REMEMBERED]) ? $site->seconds(null) - $idle : null;
     }
 
     /**

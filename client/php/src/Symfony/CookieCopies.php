@@ -113,7 +113,7 @@ final class CookieCopies
         } catch (StoreException $e) {
             // The account or the server lacks that command, so only the device's end stops the copies.
             $e->throwUnless('NOPERM', 'ERR', 'OOM');
-            $users->revoke($session->user, ['HANDLE', 1, $this->device->handle]);
+            $users->revoke($session->user, ['HANDLE', 1, $this->device->handle], 'remember cookie ended');
             return;
         }
         (new Remembered($session))->endSecret();

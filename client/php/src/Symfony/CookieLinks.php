@@ -113,7 +113,8 @@ final class CookieLinks
     /** Whether the session has just relinked the request's cookies, in a response that the browser may have dropped. */
     public function hasMissedNewLinks(): bool
     {
-        $note = $this->store->requestState()?->open ? $_SESSION[Bags::RELINK] ?? null : null;
+        $state = $this->store->requestState();
+        $note = $state?->open && !$state->session->isPassive ? $_SESSION[Bags::RELINK] ?? null : null;
         return $note !== null && Relink::isRecent($note, $this->session(), array_column($this->received, 'mark'));
     }
 

@@ -201,12 +201,12 @@ final class RememberCookie
         $which = ['HANDLE', count($others), ...$others];
         try {
             // Pass NOSYNC, because an ordinary login should not wait for fsync.
-            $site->users()->revoke($this->owner, [...$which, 'NOSYNC']);
+            $site->users()->revoke($this->owner, [...$which, 'NOSYNC'], reason: '');
         } catch (StoreException $e) {
             if (!OlderServer::lacksNoSync($e)) {
                 throw $e;
             }
-            $site->users()->revoke($this->owner, $which);
+            $site->users()->revoke($this->owner, $which, reason: '');
         }
     }
 

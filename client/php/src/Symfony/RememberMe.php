@@ -65,10 +65,10 @@ final class RememberMe
     public function check(RememberMeAuthenticator $authenticator): void
     {
         // Another request has just logged in or renewed the id, and its response is on its way to the browser. Resuming
-        // the device now would end the id in that response.
-        $this->isIgnored = $this->links->session()->leavesCookie();
+        // the device now would end the id in that response. A passive request does not use the cookie either.
+        $this->isIgnored = $this->store->isPassive() || $this->links->session()->leavesCookie();
         if ($this->isIgnored) {
-            throw new AuthenticationException('The browser has a newer session cookie.');
+            throw new AuthenticationException('The request is passive, or the browser has a newer session cookie.');
         }
         $name = CookieSettings::property(RememberMeAuthenticator::class, 'cookieName', $authenticator);
         $cookie = $this->links->received[$name] ?? new RememberCookie($name, $this->request->cookies->get($name));

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\Symfony;
 
 use Cloakroom\Internal\RequestStart;
+use Cloakroom\Internal\Users;
 use Cloakroom\SessionHandler;
 use Cloakroom\StoreException;
 use Psr\Container\ContainerInterface;
@@ -16,16 +17,21 @@ use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\HttpKernel\Event\RequestEvent;
 use Symfony\Component\HttpKernel\Event\ResponseEvent;
 use Symfony\Component\HttpKernel\KernelEvents;
+use Symfony\Component\Routing\Exception\ExceptionInterface as RoutingException;
+use Symfony\Component\Routing\Matcher\RequestMatcherInterface;
+use Symfony\Component\Routing\RouterInterface;
 use Symfony\Component\Security\Core\Authentication\Token\RememberMeToken;
 use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInterface;
 use Symfony\Component\Security\Core\Event\AuthenticationSuccessEvent;
 use Symfony\Component\Security\Core\Exception\AuthenticationException;
+use Symfony\Component\Security\Core\User\UserProviderInterface;
 use Symfony\Component\Security\Http\Authenticator\Debug\TraceableAuthenticator;
 use Symfony\Component\Security\Http\Authenticator\RememberMeAuthenticator;
 use Symfony\Component\Security\Http\Event\CheckPassportEvent;
 use Symfony\Component\Security\Http\Event\LoginFailureEvent;
 use Symfony\Component\Security\Http\Event\LoginSuccessEvent;
 use Symfony\Component\Security\Http\Event\LogoutEvent;
+use Symfony\Component\Security\Http\Event\TokenDeauthenticatedEvent;
 use Symfony\Component\Security\Http\RememberMe\RememberMeHandlerInterface;
 use Symfony\Component\Security\Http\RememberMe\ResponseListener;
 use Symfony\Contracts\Service\ServiceSubscriberInterface;
@@ -33,6 +39,8 @@ use Symfony\Contracts\Service\ServiceSubscriberInterface;
 /** Reports firewall logins to the handler, and links each `remember_me` cookie to its device, so both end together. */
 final class SecurityListener implements EventSubscriberInterface, ServiceSubscriberInterface
 {
+    /** The route default, or request attribute, that marks a request as passive. */
+    private const PASSIVE = '_passive';
     /** The request attributes for its RememberMe and its CookieLinks. An ordinary page needs at most the latter. */
     private const REMEMBER_ME = '_cloakroom_remember_me';
     private const LINKS = '_cloakroom_cookie_links';
@@ -57,6 +65,7 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
         $this->cipher = new Cipher([$secret, ...$previousSecrets]);
         $store->beforeDeviceCall = $this->storeLogin(...);
         $store->onEndCookieCopies = $this->endCookieCopies(...);
+        $store->hasPassiveRoute = $this->hasPassiveRoute(...);
         $store->site->secret = $store->site->secret ?: $secret;
         $store->site->previousSecrets = $previousSecrets;
         $store->site->route = static function () use ($requests): string {
@@ -80,14 +89,16 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
             LoginSuccessEvent::class => [['onLogin', 256], ['afterRenewal', -1]],
             LoginFailureEvent::class => ['onFailure', 4096],
             LogoutEvent::class => ['onLogout', 256],
+            TokenDeauthenticatedEvent::class => 'onUserChanged',
             KernelEvents::RESPONSE => [['beforeSave', -999], ['afterSave', -1001]],
         ];
     }
 
-    /** The `remember_me` handlers have the attributes with which a cookie is sent again. Few requests load them. */
+    /** Few requests load these. The `remember_me` handlers have the attributes with which a cookie is sent again. */
     public static function getSubscribedServices(): array
     {
-        return ['?' . RememberMeHandlerInterface::class];
+        $services = [RememberMeHandlerInterface::class, RouterInterface::class, UserProviderInterface::class];
+        return array_map(static fn (string $service): string => "?$service", $services);
     }
 
     /** Records the request's start, because a lazy firewall checks the password before it starts the session. */
@@ -176,6 +187,25 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
     public function onLogout(): void
     {
         $this->rememberMe()->afterLogout();
+    }
+
+    /** Tells the history why the firewall logs its user out: her password, her roles or her name have changed. */
+    public function onUserChanged(TokenDeauthenticatedEvent $event): void
+    {
+        $session = $this->store->requestState()?->session;
+        if ($session === null) {
+            return;
+        }
+        $old = $event->getOriginalToken()->getUser();
+        try {
+            $hash = $this->services?->get(UserProviderInterface::class)->refreshUser($old)->getPassword();
+            // Since Symfony 7.3, a user may serialize a checksum in place of the hash.
+            $isNew = $hash !== null && !in_array($old->getPassword(), [null, $hash, hash('crc32c', $hash)], true);
+        } catch (\Throwable) {
+            // The application has several user providers, or the user is gone or has no password.
+            $isNew = false;
+        }
+        $session->logoutDetail = $isNew ? Users::PASSWORD_CHANGED : 'user changed';
     }
 
     public function beforeSave(ResponseEvent $event): void
@@ -283,6 +313,26 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
         }
     }
 
+    private function hasPassiveRoute(): bool
+    {
+        $request = $this->requests->getMainRequest();
+        $attributes = $request?->attributes->all() ?? [];
+        $isUnrouted = $request !== null && !isset($attributes['_controller']) && !isset($attributes[self::PASSIVE]);
+        if ($isUnrouted && $this->services?->has(RouterInterface::class)) {
+            // A listener that precedes the router's is starting the session.
+            $router = $this->services->get(RouterInterface::class);
+            $router->getContext()->fromRequest($request);
+            try {
+                $attributes = $router instanceof RequestMatcherInterface
+                    ? $router->matchRequest($request)
+                    : $router->match($request->getPathInfo());
+            } catch (RoutingException) {
+                return false;
+            }
+        }
+        return (bool) ($attributes[self::PASSIVE] ?? false);
+    }
+
     private function allowLogin(): void
     {
         $this->store->requestState()?->allowLogin();
@@ -298,6 +348,10 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
         $request = $this->requests->getMainRequest();
         if (!$request || $this->store->requestState()?->open === false) {
             return;
+        }
+        if ($request->hasPreviousSession() && $this->store->isPassive()) {
+            // A route that only asks when the session ends may have no firewall.
+            $request->getSession()->start();
         }
         $token = $this->tokens->getToken();
         $key = $request->attributes->get(Tokens::KEY);

@@ -16,6 +16,9 @@ final class Tokens
     /** How many stack frames to search for the firewall's listener, which is usually about 20 frames up. */
     private const SEARCHED_FRAMES = 64;
 
+    /** @var array{string, array{string, ?string}}|null The last token that parse() has read, and its result. */
+    private static ?array $parsed = null;
+
     /**
      * Returns the user of `$firewall`. The default is `main`, or else the alphabetically first firewall with a user.
      *
@@ -23,14 +26,38 @@ final class Tokens
      */
     public static function user(array $fields, ?string $firewall): ?string
     {
-        $logins = array_filter(self::logins($fields));
-        ksort($logins);
-        if ($firewall === null) {
-            $login = $logins[self::PREFIX . 'main'] ?? reset($logins);
-        } else {
-            $login = $logins[self::PREFIX . $firewall] ?? null;
+        $token = self::ofOwner($fields, $firewall);
+        return $token === null ? null : explode(' ', self::login($token), 2)[1];
+    }
+
+    /**
+     * Returns whom the user of `$firewall` impersonates, if anybody.
+     *
+     * @param array<mixed> $fields
+     */
+    public static function customer(array $fields, ?string $firewall): ?string
+    {
+        $token = self::ofOwner($fields, $firewall);
+        return $token === null ? null : self::parse($token)[1];
+    }
+
+    /**
+     * Returns a getter's result or a public property of the user of `$firewall`.
+     *
+     * @param array<mixed> $fields
+     */
+    public static function attribute(array $fields, ?string $firewall, string $name): mixed
+    {
+        $token = self::ofOwner($fields, $firewall);
+        if ($token === null) {
+            return null;
         }
-        return $login ? explode(' ', $login, 2)[1] : null;
+        $user = unserialize($token)->getUser();
+        return match (true) {
+            method_exists($user, "get$name") => $user->{"get$name"}(),
+            property_exists($user, $name) => $user->$name,
+            default => throw new \UnexpectedValueException(get_debug_type($user) . " has no attribute \"$name\""),
+        };
     }
 
     /**
@@ -102,17 +129,44 @@ final class Tokens
         }
     }
 
+    /**
+     * Returns the serialized token of the firewall whose user owns the session.
+     *
+     * @param array<mixed> $fields
+     */
+    private static function ofOwner(array $fields, ?string $firewall): ?string
+    {
+        $token = $fields[self::PREFIX . ($firewall ?? 'main')] ?? null;
+        if (is_string($token) && self::login($token) !== '') {
+            return $token;
+        }
+        $logins = $firewall === null ? array_filter(self::logins($fields)) : [];
+        ksort($logins);
+        return $logins ? $fields[key($logins)] : null;
+    }
+
     private static function login(string $serialized): string
     {
+        return self::parse($serialized)[0];
+    }
+
+    /** @return array{string, ?string} the login as in logins(), and the impersonated user */
+    private static function parse(string $serialized): array
+    {
+        if ((self::$parsed[0] ?? null) === $serialized) {
+            return self::$parsed[1];
+        }
         try {
             $token = @unserialize($serialized);
+            $customer = $token instanceof SwitchUserToken ? $token->getUserIdentifier() : null;
             // An impersonated session belongs to the impersonator.
             while ($token instanceof SwitchUserToken) {
                 $token = $token->getOriginalToken();
             }
-            return $token::class . ' ' . $token->getUserIdentifier();
+            self::$parsed = [$serialized, [$token::class . ' ' . $token->getUserIdentifier(), $customer]];
+            return self::$parsed[1];
         } catch (\Throwable) {
-            return '';
+            return ['', null];
         }
     }
 }

@@ -1,0 +1,188 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+/**
+ * @internal Upholds the rule "an impersonated session stays the impersonator's".
+ *
+ * The session's user is the employee, and Record::$actingAs is the customer. The data names both in one of two ways:
+ *
+ * - Site::userOf() finds the customer, and the key Site::$impersonatorKey holds the employee.
+ * - Site::userOf() finds the employee, and Site::$customer the customer, as in Symfony's token.
+ *
+ * The key never logs anybody in: it counts only for an employee whose session the request has read.
+ */
+final class Impersonation
+{
+    /**
+     * Precedes the stored value of the key, so that version 0.6.0 cannot decode it. That version logs an impersonated
+     * session out, and would leave the way back in an anonymous session, which no revocation reaches.
+     */
+    private const HIDDEN = '#';
+
+    /** Whether the request has removed the session's user, which ends the way back too. */
+    public bool $hasLoggedOut = false;
+
+    private readonly Site $site;
+    /** @var array<int> In a session that the server has as the customer's: its login time, by the key's employee. */
+    private array $unrecorded = [];
+
+    public function __construct(private readonly Session $session)
+    {
+        $this->site = $session->site;
+        $key = $this->site->impersonatorKey;
+        if ($key !== null && $session->user !== '' && $session->record->actingAs === '' && $session->times !== null) {
+            $employee = $this->employeeIn($this->site->codec->decode([$key => $session->fields()[$key] ?? '']));
+            $this->unrecorded = array_diff_key([$employee => $session->times['auth_at']], [$session->user => 0]);
+        }
+    }
+
+    /**
+     * Returns whose session the data belongs in.
+     *
+     * @param array<mixed> $data
+     */
+    public function ownerOf(array $data): string
+    {
+        $session = $this->session;
+        $shown = $this->site->userOf($data);
+        if ($shown === '') {
+            return '';
+        }
+        $employee = $this->employeeIn($data);
+        $actingAs = $session->user === '' ? '' : $session->record->actingAs;
+        // A nested impersonation stays the first employee's, whomever the key names now.
+        if ($actingAs !== '' && ($employee !== '' || ($session->outlastsKey && $shown === $actingAs))) {
+            return $session->user;
+        }
+        // The page may have ended his session before it set the key. He then gets a new one.
+        $known = [$session->user, $session->userRead, $session->firstLogin?->userRead];
+        return $employee !== '' && in_array($employee, $known, true) ? $employee : $shown;
+    }
+
+    /**
+     * Whether the data certainly belongs in this session.
+     *
+     * @param array<mixed> $data
+     */
+    public function isOwn(array $data): bool
+    {
+        try {
+            return $this->ownerOf($data) === $this->session->user;
+        } catch (\UnexpectedValueException) {
+            return false;
+        }
+    }
+
+    /**
+     * Returns whom `$owner` acts as, or an empty string.
+     *
+     * @param array<mixed> $data
+     */
+    public function customerOf(string $owner, array $data): string
+    {
+        try {
+            $shown = $owner === '' ? '' : $this->site->userOf($data);
+        } catch (\UnexpectedValueException) {
+            $shown = '';
+        }
+        if ($shown === $owner) {
+            return (string) $this->site->customer?->__invoke($data);
+        }
+        // A page that lacks the user's class cannot read her id, and changes nothing.
+        return $shown === '' ? $this->session->record->actingAs : $shown;
+    }
+
+    /**
+     * Whether the data enters or leaves an impersonation, or changes the customer.
+     *
+     * @param array<mixed> $data
+     */
+    public function isChangedBy(array $data): bool
+    {
+        return $this->customerOf($this->session->user, $data) !== $this->session->record->actingAs;
+    }
+
+    /**
+     * Stores the data under a new id, without a grace period and without a login. Throws NOSESSION if the session has
+     * ended or already has a newer id.
+     *
+     * @param array<mixed> $data
+     */
+    public function store(array $data, #[\SensitiveParameter] string $id): void
+    {
+        $session = $this->session;
+        if (!$session->isStored()) {
+            $session->id = $id;
+            return;
+        }
+        $login = $session->login();
+        $isStored = $session->state !== State::Ended && (
+            $session->renewal()->replaceAtOnce($data, $id, $login->isDerived($id))
+            || $login->joinDuplicate($session->user, $data, $id)
+        );
+        if (!$isStored) {
+            $session->state = State::Ended;
+            throw Session::ended();
+        }
+    }
+
+    /**
+     * Returns the time from which a revocation refuses a login of `$user`, if that is his return from an impersonation
+     * that version 0.6.0 or a migration has stored. Such a session is the customer's, so his revocation has missed it.
+     */
+    public function timeOfReturn(string $user): ?int
+    {
+        return $this->unrecorded[$user] ?? null;
+    }
+
+    /** Records that the coming login has checked its user's password. */
+    public function expectPasswordLogin(): void
+    {
+        $this->unrecorded = [];
+    }
+
+    /**
+     * Returns the fields in the form in which they are stored.
+     *
+     * @param array<string> $fields
+     * @return array<string>
+     */
+    public function hide(array $fields, string $owner, string $customer): array
+    {
+        $key = $this->site->impersonatorKey;
+        if ($key === null || !isset($fields[$key])) {
+            return $fields;
+        }
+        if ($customer === '') {
+            return $this->hasLoggedOut ? array_diff_key($fields, [$key => 0]) : $fields;
+        }
+        if ($owner !== '') {
+            // The way back always leads to the first employee.
+            $first = $this->session->record->actingAs === '' ? null : $this->reveal()[$key] ?? null;
+            $fields[$key] = self::HIDDEN . ($first ?? $fields[$key]);
+        }
+        return $fields;
+    }
+
+    /** @return array<string> the fields of an impersonated session, with the key in its usual form */
+    public function reveal(): array
+    {
+        $fields = $this->session->fields();
+        $key = $this->site->impersonatorKey;
+        if ($key !== null && $this->session->user !== '' && str_starts_with($fields[$key] ?? '', self::HIDDEN)) {
+            $fields[$key] = substr($fields[$key], strlen(self::HIDDEN));
+        }
+        return $fields;
+    }
+
+    /** @param array<mixed> $data */
+    private function employeeIn(array $data): string
+    {
+        $key = $this->site->impersonatorKey;
+        $employee = $key === null ? null : $data[$key] ?? null;
+        return Site::idOf($employee, 'impersonator');
+    }
+}

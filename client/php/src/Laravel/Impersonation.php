@@ -1,0 +1,123 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Laravel;
+
+use Cloakroom\Internal\Session;
+use Cloakroom\Internal\Users;
+
+/**
+ * @internal What Laravel adds to an impersonation: a guard's login can enter it, leave it, or end it with a password.
+ */
+final class Impersonation
+{
+    /** The key with a digest of the employee's password hash. AuthenticateSession checks only the customer's. */
+    private const PASSWORD = '_cloakroom_password';
+
+    /** Whether the guard's pending login is a real one, which ends the impersonation. */
+    public bool $isOver = false;
+    /** Whether the request has entered or left an impersonation, and has not logged in or out since. */
+    public bool $hasSwitched = false;
+
+    public function __construct(private readonly Session $session, private readonly Guards $guards)
+    {
+    }
+
+    /**
+     * Prepares the attributes for a guard that is about to set its key.
+     *
+     * @param array<mixed> $attributes
+     * @param bool $hasPassword whether the guard has checked this user's password
+     * @return array<mixed>
+     */
+    public function beforeGuardLogin(array $attributes, string $key, mixed $user, bool $hasPassword): array
+    {
+        $session = $this->session;
+        $guards = $this->guards;
+        if (preg_replace(Guards::KEY, '$1', $key) === $guards->owner) {
+            $this->isOver = $hasPassword;
+            if ($hasPassword) {
+                $session->impersonation()->expectPasswordLogin();
+                unset($attributes[$guards->impersonatorKey]);
+            }
+            $session->outlastsKey = isset($attributes[$guards->impersonatorKey]);
+        }
+        if ($session->customerIn([$key => $user] + $attributes) === '') {
+            unset($attributes[self::PASSWORD]);
+        } elseif ($session->record->actingAs === '' && isset($attributes["password_hash_$guards->owner"])) {
+            $attributes[self::PASSWORD] = $this->passwordDigest();
+        }
+        return $attributes;
+    }
+
+    /**
+     * Whether the attributes enter, continue or leave an impersonation, so that a guard's login is none for the server.
+     *
+     * @param array<mixed> $attributes
+     */
+    public function covers(array $attributes): bool
+    {
+        $session = $this->session;
+        return !$this->isOver
+            && $session->userOf($attributes) === $session->user
+            && ($session->record->actingAs !== '' || $session->customerIn($attributes) !== '');
+    }
+
+    /**
+     * Stores the data under a new id. Throws NOSESSION if the session has ended.
+     *
+     * @param array<mixed> $data
+     */
+    public function store(array $data, #[\SensitiveParameter] ?string $id): void
+    {
+        $session = $this->session;
+        $isSwitch = $session->impersonation()->isChangedBy($data);
+        $id ??= $session->login()->derivedId($session->user) ?? $session->makeId($session->user);
+        $session->impersonation()->store($data, $id);
+        $this->hasSwitched = $this->hasSwitched || $isSwitch;
+    }
+
+    /**
+     * Ends the session if the employee's password has changed, as AuthenticateSession does on his other devices.
+     * Returns whether it has.
+     *
+     * @param array<mixed> $attributes
+     */
+    public function logOutIfPasswordChanged(array $attributes): bool
+    {
+        $known = $attributes[self::PASSWORD] ?? null;
+        if ($known === null || $this->session->user === '' || $known === $this->passwordDigest()) {
+            return false;
+        }
+        $this->session->logoutDetail = Users::PASSWORD_CHANGED;
+        $this->session->logOut();
+        return true;
+    }
+
+    /**
+     * Takes remember cookies off the response's queue, so that none is lost or gained. A guard deletes the employee's
+     * when he enters, lab404 sets it again without its end when he leaves, and a password change issues the customer's.
+     *
+     * @param array<mixed> $attributes
+     */
+    public function keepRememberCookies(array $attributes): void
+    {
+        if ($this->session->userOf($attributes) !== $this->session->user) {
+            // The request has gone on to log out.
+            return;
+        }
+        $customer = $this->session->record->actingAs;
+        foreach (Recaller::queued() as $name => $cookie) {
+            $isCustomers = $cookie?->user === $customer && $cookie->secret === null;
+            if ($this->hasSwitched || $isCustomers) {
+                cookie()->unqueue($name);
+            }
+        }
+    }
+
+    private function passwordDigest(): string
+    {
+        return hash('sha256', (string) $this->guards->find($this->session->user)?->getAuthPassword());
+    }
+}

@@ -1,0 +1,165 @@
+"""Tests requests that are no activity, beyond the contract in tests/stores."""
+
+import json
+
+from drop_in_test import SETUP
+from laravel_test import LaravelCase
+from pages import NAMESPACE, PHP, Browser, Pages, example, named, restarted
+from symfony_test import SymfonyCase
+
+CSRF = "$web[] = Illuminate\\Foundation\\Http\\Middleware\\VerifyCsrfToken::class;"
+PASSIVE = "Cloakroom\\Laravel\\Passive::class"
+
+
+class Managed(Pages):
+    frame = SETUP + PHP
+    STORE = """$redis = new Redis(); $redis->connect('127.0.0.1', (int) getenv('STORE_PORT'));
+        session_set_save_handler($store = new Cloakroom\\SessionHandler($redis, 'shop'), false);"""
+    POLLS = ["session_start(['read_and_close' => true]);"]
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.policy("quantum-ms", 0)
+        self.page(self.STORE + "session_start(); $_SESSION['user'] = 'ana';")
+
+    def test_example_tells_the_end_and_extends_nothing(self) -> None:
+        before = self.listed()["deadline"]
+        answer = self.page(self.STORE + example("php.md", "Passive requests"))
+        self.assertAlmostEqual(answer["seconds"], 1440, delta=120)
+        self.assertEqual(self.listed()["deadline"], before)
+        self.page(self.STORE + "session_start();")
+        self.assertGreater(self.listed()["deadline"], before)
+
+    def test_what_extends_nothing_with_phpredis_extends_nothing(self) -> None:
+        usual = """ini_set('session.save_handler', 'redis');
+            ini_set('session.save_path', 'tcp://127.0.0.1:' . getenv('STORE_PORT'));"""
+        self.page(usual + "session_start(); $_SESSION['user'] = 'ana';", other := Browser(self.app))
+        key, = self.place.call("KEYS", "PHPREDIS_SESSION:*")
+        self.place.call("EXPIRE", key, 600)
+        self.place.call("SESSION.TOUCH", self.id(), "IDLE", 600)
+        before = self.listed()["deadline"]
+        for poll in self.POLLS * 5:
+            for store, browser in ((usual, other), (self.STORE, self.browser)):
+                self.assertEqual(self.page(f"{store} {poll} return $_SESSION['user'];", browser),
+                                 "ana")
+        self.assertLessEqual(self.place.call("TTL", key), 600)
+        self.assertAlmostEqual(self.listed()["deadline"], before, delta=120_000)
+        self.page(self.STORE + "session_start();")
+        self.assertGreater(self.listed()["deadline"], before + 600_000)
+
+    def test_passive_page_that_prints_sends_no_cookie_unless_it_writes(self) -> None:
+        start = self.STORE + "$store->passive(); session_start();"
+        for cookie in ("", "PHPSESSID=" + "a" * 32):
+            self.browser.cookie = cookie
+            self.assertIsNone(self.headers(start + "echo 1; flush();", strict="1")["Set-Cookie"])
+        self.assertEqual(self.stats()["live"], 1)
+        self.page(start + "$_SESSION['cart'] = 3; echo 1;", strict="1")
+        self.assertEqual(self.page(start + "return $_SESSION;"), {"cart": 3})
+
+    def test_renewal_in_a_passive_request_keeps_the_login(self) -> None:
+        self.page(self.STORE + "$store->passive(); session_start(); session_regenerate_id(true);")
+        self.assertEqual(self.page(self.STORE + "session_start(); return $_SESSION;"),
+                         {"user": "ana"})
+
+    def test_mark_after_the_start_is_an_error(self) -> None:
+        self.assertIn("before session_start()", self.page(self.STORE + """session_start();
+            try { $store->passive(); } catch (LogicException $e) { return $e->getMessage(); }"""))
+
+    def test_end_is_known_with_a_server_that_tells_no_ttl(self) -> None:
+        self.app.tap.unknown_option = b"WITHTTL"
+        self.addCleanup(setattr, self.app.tap, "unknown_option", b"")
+        user, seconds = self.page(
+            self.STORE + "session_start(); return [$_SESSION['user'], $store->endsIn()];")
+        self.assertEqual(user, "ana")
+        self.assertAlmostEqual(seconds, 1440, delta=120)
+
+
+class DropIn(Managed):
+    STORE = "session_set_save_handler($store = store(), false);"
+    POLLS = [*Managed.POLLS, "session_start(); session_abort();"]
+
+    def test_handler_behind_a_proxy_tells_passive_from_ordinary_pages(self) -> None:
+        start = """require 'Symfony/Component/HttpFoundation/autoload.php';
+            use Symfony\\Component\\HttpFoundation\\Session\\Storage\\Proxy\\SessionHandlerProxy;
+            session_set_save_handler(new SessionHandlerProxy($store = store()), false);"""
+        self.place.call("SESSION.TOUCH", self.id(), "IDLE", 600)
+        before = self.listed()["deadline"]
+        self.page(start + "$store->passive(); session_start();")
+        self.assertEqual(self.listed()["deadline"], before)
+        self.page(start + "session_start();")
+        self.assertGreater(self.listed()["deadline"], before + 600_000)
+
+
+class Laravel(LaravelCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.policy("quantum-ms", 0)
+        self.page(self.REMEMBER + "session()->flash('note', 'hi');")
+
+    def test_mark_works_wherever_the_middleware_is_listed(self) -> None:
+        before = self.listed()["deadline"]
+        start = "$kernel->pushMiddleware"
+        for boot in (f"$web[] = {PASSIVE};",
+                     f"$app['router']->aliasMiddleware('calm', {PASSIVE}); $web[] = 'calm';",
+                     f"$app['router']->middlewareGroup('polls', [{PASSIVE}]); $web[] = 'polls';",
+                     f"array_map({start}(...), $web); $web = [{PASSIVE}];"):
+            self.assertEqual(self.page("return Auth::id();", boot=boot + CSRF), "ana")
+            self.assertEqual((self.browser.header("Set-Cookie"), self.listed()["deadline"]),
+                             (None, before), boot)
+
+    def test_bookkeeping_is_not_saved(self) -> None:
+        boot = f"""{CSRF} $web[] = Illuminate\\Session\\Middleware\\AuthenticateSession::class;
+            $web[] = {PASSIVE};"""
+        before = self.listed()["deadline"]
+        for _ in range(2):
+            self.page("redirect()->guest('/login');", boot=boot,
+                      config=json.dumps({"session.cloakroom.previous_url": True}))
+        self.assertEqual((self.listed()["deadline"], self.page("return session('note');")),
+                         (before, "hi"))
+
+    def test_remember_cookie_is_neither_used_nor_lost(self) -> None:
+        browser = restarted(self.browser)
+        boot = f"{CSRF} $web[] = {PASSIVE};"
+        self.assertIsNone(self.page("return Auth::id();", browser, boot=boot))
+        self.assertIsNone(browser.header("Set-Cookie"))
+        self.assertEqual(self.page("return Auth::id();", browser), "ana")
+
+    def test_example_tells_the_end_of_a_cookie_that_expires_first(self) -> None:
+        token = self.page("return session()->getId();")
+        self.place.call("SESSION.INCR", token, "_cloakroom_cookie", -3600)
+        boot = "use Illuminate\\Support\\Facades\\Route;"
+        boot += example("laravel.md", "Passive requests")
+        answer = self.browser.get("/session", **self.words("", boot=boot))
+        self.assertAlmostEqual(answer["seconds"], 14 * 86400 - 3600, delta=120)
+
+
+class Symfony(SymfonyCase):
+    def listed(self) -> dict[str, int]:
+        return named(self.place.call("SESSION.LIST", NAMESPACE, "ana")[1][0])
+
+    def test_route_is_passive_although_an_earlier_listener_starts_the_session(self) -> None:
+        self.policy("quantum-ms", 0)
+        browser = self.login()
+        meta, before = self.set_last_use(browser, 600), self.listed()["deadline"]
+        self.assertGreater(browser.get("/ends", start_early=1)["seconds"], 0)
+        self.assertEqual((self.listed()["deadline"], self.fields(browser)[b"_sf2_meta"]),
+                         (before, meta))
+
+    def test_remember_cookie_is_neither_used_nor_lost(self) -> None:
+        browser = self.login(_remember_me=1)
+        for browser.cookie in ("", "sid=" + "x" * 32):
+            self.assertIsNone(browser.get("/me", passive=1)["user"])
+            self.assertIsNone(browser.header("Set-Cookie"), browser.cookie)
+        self.assertEqual(browser.user, "ana")
+
+
+class SymfonyWorker(Symfony):
+    worker = True
+
+    def test_next_request_is_an_ordinary_one(self) -> None:
+        self.policy("quantum-ms", 0)
+        browser = self.login()
+        browser.get("/ends")
+        before = self.listed()["deadline"]
+        self.assertEqual(browser.user, "ana")
+        self.assertGreater(self.listed()["deadline"], before)
