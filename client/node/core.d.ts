@@ -24,6 +24,14 @@ export class CloakroomError extends Error {
 /** A user id. A number is converted to a decimal string. */
 export type Id = string | number;
 
+/** A text by which operators find a user, such as her email. It is cut to 200 bytes. */
+export type Label = string | null | undefined;
+
+export interface EndOptions {
+  /** Why the sessions end, for the history and the audit log. It is cut to 200 bytes. */
+  reason?: string;
+}
+
 export interface Login {
   handle: string;
   agent?: string;
@@ -35,6 +43,8 @@ export interface Login {
   bound: boolean;
   /** The session's recent client addresses, newest first. Needs `recordAddresses`. */
   addresses: { address: string; seen: Date }[];
+  /** The user whom the session's owner impersonates, if any. */
+  actingAs: string | null;
 }
 
 export interface Device extends Login {
@@ -49,6 +59,8 @@ export interface EndedLogin extends Login {
   reason: 'logout' | 'revoked' | 'blocked' | 'cap' | 'reuse' | 'idle' | 'absolute';
   /** The ACL account that ended the session, if the reason is `revoked` or `blocked`. */
   by: string;
+  /** The reason that a revocation or the store has given, such as `password changed`. */
+  detail: string | null;
   ended: Date;
 }
 
@@ -108,6 +120,8 @@ export interface SessionsOptions extends WatchOptions, Omit<DeviceOptions, 'bind
   secret?: string;
   /** Extracts the user from the session data, so that a data change can log in or out. */
   user?: (data: SessionData) => Id | null | undefined;
+  /** Returns the label of a user who logs in, unless `login` is given one. */
+  label?(data: SessionData, user: string): Label | Promise<Label>;
   /**
    * How many milliseconds the old id stays valid after `renew`, for requests in flight. Applies
    * only to logged-in sessions. Default: 10000.
@@ -125,6 +139,8 @@ export interface OpenOptions {
    * and a replaced id does not count as token reuse.
    */
   socket?: boolean;
+  /** Set this for a poll. It then extends neither session nor cookie, unless it makes a change. */
+  passive?: boolean;
   /**
    * The request's device cookie. If an adapter has `bindToDevice` set, a device-bound session
    * cannot be opened without this cookie.
@@ -157,9 +173,9 @@ export class Sessions {
   beginLogin(): void;
   devices(user: Id): Promise<Device[]>;
   /** Logs out one device. Resolves to whether it was logged in. */
-  endDevice(user: Id, handle: string): Promise<boolean>;
+  endDevice(user: Id, handle: string, options?: EndOptions): Promise<boolean>;
   /** Logs the user out everywhere. Resolves to the number of ended sessions. */
-  endAllDevices(user: Id): Promise<number>;
+  endAllDevices(user: Id, options?: EndOptions): Promise<number>;
   /** Sets and removes keys in all of the user's sessions. Resolves to the session count. */
   updateAllDevices(user: Id, set: Partial<SessionData>, remove?: readonly string[]): Promise<number>;
   /** The user's ended logins, newest first. Needs the policy `history`. */
@@ -192,6 +208,8 @@ export interface Session extends SessionData {
   /** The user id, or null if anonymous. Assigning it logs in or out at the next write. */
   get user(): string | null;
   set user(user: Id | null | undefined);
+  /** The session's owner while he impersonates `user`, and otherwise null. */
+  readonly impersonator: string | null;
   data: SessionData;
   /** Whether the session is bound to a device, but the request has no valid device cookie. */
   readonly wrongDevice: boolean;
@@ -213,7 +231,16 @@ export interface Session extends SessionData {
    */
   beginLogin(): void;
   /** Logs in under a new id, and ends all earlier ids. Clears `data` if it is another user's. */
-  login(user: Id, options?: { maxAge?: number | null; meta?: Meta }): Promise<void>;
+  login(user: Id, options?: { maxAge?: number | null; meta?: Meta; label?: Label }): Promise<void>;
+  /**
+   * Lets the logged-in user act as another, under a new id and with the same data. The session
+   * stays his device. Fails with `NOSESSION` if his login has ended.
+   */
+  impersonate(user: Id): Promise<void>;
+  /** Returns to the impersonator, under a new id. Does nothing if there is none. */
+  stopImpersonating(): Promise<void>;
+  /** Resolves to the seconds until the session ends, or to null without one. Extends nothing. */
+  endsIn(): Promise<number | null>;
   /** Logs the current user in again. Fails with `NOSESSION` if the login has ended. */
   reauth(): Promise<void>;
   /**
@@ -228,11 +255,11 @@ export interface Session extends SessionData {
   /** Lists the user's sessions. The list is empty if nobody is logged in. */
   devices(): Promise<Device[]>;
   /** Logs out one of the user's devices. Resolves to whether it was logged in. */
-  endDevice(handle: string): Promise<boolean>;
+  endDevice(handle: string, options?: EndOptions): Promise<boolean>;
   /** Logs out the user's other devices. Resolves to the number of ended sessions. */
-  endOtherDevices(): Promise<number>;
+  endOtherDevices(options?: EndOptions): Promise<number>;
   /** Logs the user out on all devices, including this one. Resolves to the session count. */
-  endAllDevices(): Promise<number>;
+  endAllDevices(options?: EndOptions): Promise<number>;
   /**
    * Sets and removes keys in `data` and all of the user's sessions. Resolves to the session count.
    */
@@ -287,4 +314,6 @@ export interface AdapterOptions<Request> extends SessionsOptions, DeviceOptions 
    * `SKIPPED`.
    */
   skip?(request: Request): unknown;
+  /** Selects requests that extend neither the session nor its cookie, unless they change it. */
+  passive?(request: Request): unknown;
 }

@@ -8,6 +8,10 @@ declare module 'fastify' {
   interface FastifyRequest {
     session: Session;
   }
+  interface FastifyContextConfig {
+    /** The route extends neither the session nor its cookie, unless it changes the session. */
+    passive?: boolean;
+  }
 }
 
 /** The plugin: `app.register(cloakroom, { client, namespace })`. */

@@ -1,11 +1,13 @@
 import type { IncomingMessage } from 'node:http';
 import type { Request, RequestHandler } from 'express';
 import { type SessionData, type SessionOptions, Store } from 'express-session';
-import type { Client, Device, DeviceOptions, EndedLogin, Id } from './core.js';
+import type { Client, Device, DeviceOptions, EndOptions, EndedLogin, Id, Label } from './core.js';
 import type { Closable, CloseReason, SocketIoServer, Watch, WatchOptions } from './sockets.js';
 
 export { CloakroomError } from './core.js';
-export type { BindingOptions, Client, Device, EndedLogin, Id, Login } from './core.js';
+export type {
+  BindingOptions, Client, Device, EndOptions, EndedLogin, Id, Label, Login,
+} from './core.js';
 export type { CloseReason, Watch };
 
 declare global {
@@ -38,6 +40,10 @@ export interface StoreOptions extends WatchOptions, DeviceOptions {
   namespace: string;
   /** Returns the logged-in user, if any. The default reads Passport's user. */
   user?: (session: Partial<SessionData>) => Id | null | undefined;
+  /** The session key that holds an employee's id while he impersonates the session's user. */
+  impersonator?: string;
+  /** Returns the label of a user who logs in. `req` is missing if a session is saved by its id. */
+  label?(session: Partial<SessionData>, req: Request): Label | Promise<Label>;
   /** Returns metadata for the device list. Default: `agent` and `ip`. */
   meta?(req: Request): Record<string, string | undefined>;
   /**
@@ -81,14 +87,21 @@ export class CloakroomStore extends Store {
    * second factor. An anonymous session only gets a new id.
    */
   reauth(req: IncomingMessage): Promise<void>;
+  /**
+   * Marks a request as passive: it extends neither the session nor its cookie, unless it changes
+   * the session. Use it as a route's middleware, or call it with the request.
+   */
+  passive(this: void, req: IncomingMessage, res?: unknown, next?: () => void): void;
+  /** Resolves to the seconds until the session ends, or to null without one. Extends nothing. */
+  endsIn(req: IncomingMessage): Promise<number | null>;
   /** Lists the user's sessions. The list is empty if nobody is logged in. */
   devices(who: Who): Promise<Device[]>;
   /** Logs out one device. Resolves to whether it was logged in. */
-  endDevice(who: Who, handle: string): Promise<boolean>;
+  endDevice(who: Who, handle: string, options?: EndOptions): Promise<boolean>;
   /** Logs out all other devices. Resolves to the number of ended sessions. */
-  endOtherDevices(req: IncomingMessage): Promise<number>;
+  endOtherDevices(req: IncomingMessage, options?: EndOptions): Promise<number>;
   /** Logs the user out everywhere. Resolves to the number of ended sessions. */
-  endAllDevices(who: Who): Promise<number>;
+  endAllDevices(who: Who, options?: EndOptions): Promise<number>;
   /** Sets and removes keys in all of the user's sessions. Resolves to the session count. */
   updateAllDevices(who: Who, set: Record<string, unknown>,
     remove?: readonly string[]): Promise<number>;
@@ -118,6 +131,9 @@ export interface DropInOptions {
   namespace: string;
   /** Returns a session's user, which enables the device methods and session limits. */
   user?: (session: any) => string | number | null | undefined;
+  /** `impersonator` and `label` work as in CloakroomStore, and need `user`. */
+  impersonator?: string;
+  label?(session: any, req: any): Label | Promise<Label>;
   /** Returns metadata for the device list. Default: `agent` and `ip`. */
   meta?(req: any): Record<string, string | undefined>;
   /**
@@ -153,15 +169,18 @@ export class DropInStore extends Store {
   length(callback?: (error: any, length?: number) => void): Promise<number>;
   clear(callback?: (error?: any) => void): Promise<null>;
 
-  /** Works as in CloakroomStore. */
+  /** These three work as in CloakroomStore. In Fastify, `passive` is a route's hook. */
   beginLogin(req?: { headers: object }): void;
+  passive(this: void, req: { headers: object }, res?: unknown, next?: () => void): void;
+  endsIn(req: { headers: object }): Promise<number | null>;
   /** The device methods work as in CloakroomStore, and need the option `user`. */
   devices(who: DropInWho): Promise<Device[]>;
-  endDevice(who: DropInWho, handle: string): Promise<boolean>;
-  endOtherDevices(req: { headers: object }): Promise<number>;
-  endAllDevices(who: DropInWho): Promise<number>;
+  endDevice(who: DropInWho, handle: string, options?: EndOptions): Promise<boolean>;
+  endOtherDevices(req: { headers: object }, options?: EndOptions): Promise<number>;
+  endAllDevices(who: DropInWho, options?: EndOptions): Promise<number>;
   updateAllDevices(who: DropInWho, set: Record<string, unknown>,
     remove?: readonly string[]): Promise<number>;
+  whyEnded(req: { headers: object }): Promise<EndedLogin | null>;
   endedDevices(who: DropInWho): Promise<EndedLogin[]>;
 
   // Aliases for the method names of version 0.3.0.

@@ -8,7 +8,14 @@ import type { AdapterOptions, Client, Session, SessionData, Sessions } from './c
 declare function cloakroom(options: cloakroom.Options): cloakroom.Adapter;
 
 declare namespace cloakroom {
-  export interface Options extends Omit<AdapterOptions<{ headers: Headers }>, 'client' | 'skip'> {
+  /** What the options `meta` and `passive` get. */
+  export interface RequestInfo {
+    headers: Headers;
+    /** The path and the query. Outside the proxy, it is empty on a host without Node's server. */
+    url: string;
+  }
+
+  export interface Options extends Omit<AdapterOptions<RequestInfo>, 'client' | 'skip'> {
     /** A client, or a factory that is called on first use, once per process and namespace. */
     client: Client | (() => Client);
   }
@@ -16,6 +23,7 @@ declare namespace cloakroom {
   /** A frozen copy of a session, without its id. */
   export interface Snapshot {
     readonly user: string | null;
+    readonly impersonator: string | null;
     readonly data: Readonly<SessionData>;
     readonly wrongDevice: boolean;
   }

@@ -1,13 +1,18 @@
 // Compares the Better Auth plugin with the same application using database sessions.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { oauthProvider } from '@better-auth/oauth-provider';
 import { betterAuth } from 'better-auth';
 import { memoryAdapter } from 'better-auth/adapters/memory';
 import { getSchema } from 'better-auth/db';
 import { admin, bearer, jwt, multiSession, twoFactor } from 'better-auth/plugins';
 import { cloakroom } from 'cloakroom-session/better-auth';
+import { Sessions } from 'cloakroom-session/core';
 import { connect } from './server.js';
 
 globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18 has no global `crypto`.
@@ -15,11 +20,36 @@ const ORIGIN = 'http://127.0.0.1';
 const USERS = ['ana', 'bob', 'root'];
 const DAY_MS = 86400000;
 
+/**
+ * Adds to database sessions what the plugin adds: an impersonation ends with the employee's own
+ * session, and with the browser's next sign-out or login. Call the result after each change.
+ */
+function endingImpersonations(tables) {
+  const [links, customers, known] = [new Map(), new Map(), new Set()];
+  return (cookie, path) => {
+    const valueOf = (name) => RegExp(`auth\\.${name}=([\\w-]+)`).exec(cookie)?.[1];
+    const own = valueOf('admin_session');
+    if (path === '/sign-out') customers.delete(own);
+    for (const { token, userId, impersonatedBy } of tables.session) {
+      if (known.has(token)) continue;
+      known.add(token);
+      if (impersonatedBy) links.set(token, valueOf('session_token'));
+      customers.set(links.get(token) ?? own, impersonatedBy && userId);
+    }
+    const isLive = (row) => row && (!row.impersonatedBy
+      || (customers.get(links.get(row.token)) === row.userId
+        && isLive(tables.session.find(({ token }) => token === links.get(row.token)))));
+    tables.session = tables.session.filter(isLive);
+  };
+}
+
 /** Creates a Better Auth application. Without a client, it keeps sessions in its database. */
-async function application(client, { plugins = [], ...options } = {}) {
+async function application(client, { plugins = [], label, ...options } = {}) {
+  const store = client && cloakroom({ client, namespace: 'shop', label });
   const tables = { user: [], session: [], account: [], verification: [], twoFactor: [] };
   for (const name of plugins.flatMap(({ schema }) => Object.keys(schema))) tables[name] = [];
   const deleted = [];
+  const endImpersonations = endingImpersonations(tables);
   const auth = betterAuth({
     baseURL: ORIGIN, secret: 'made up for the tests, and long enough', logger: { disabled: true },
     telemetry: { enabled: false }, database: memoryAdapter(tables),
@@ -35,11 +65,15 @@ async function application(client, { plugins = [], ...options } = {}) {
     },
     databaseHooks: {
       user: { create: { before: async (user) => ({ data: { id: user.name } }) } },
-      session: { delete: { after: async ({ userId }) => void deleted.push(userId) } },
+      // An impersonation that ends with the employee's session runs no hook.
+      session: {
+        create: { after: async (_, request) => endImpersonations(request?.headers?.get('cookie')) },
+        delete: { after: async (row) => void (row.impersonatedBy || deleted.push(row.userId)) },
+      },
     },
     plugins: [admin({ adminUserIds: ['root'] }), bearer(), multiSession(),
       twoFactor({ skipVerificationOnEnable: true }),
-      ...(client ? [cloakroom({ client, namespace: 'shop' })] : []), ...plugins],
+      ...(client ? [store] : []), ...plugins],
     ...options,
   });
   const account = (name) => ({ name, email: `${name}@example.org`, password: 'for the tests' });
@@ -61,6 +95,7 @@ async function application(client, { plugins = [], ...options } = {}) {
         if (value) jar.set(name, value);
         else jar.delete(name);
       }
+      endImpersonations(cookie, path);
       return { status: response.status, body: await response.json().catch(() => null) };
     };
     return Object.assign(call, {
@@ -70,7 +105,7 @@ async function application(client, { plugins = [], ...options } = {}) {
       list: async (path = '/list-sessions') => [(await call(path)).body].flat().filter(Boolean),
     });
   }
-  return { auth, tables, deleted, browser };
+  return { auth, store, tables, deleted, browser };
 }
 
 const nth = (list, n) => list[n % list.length] ?? {};
@@ -380,6 +415,105 @@ test("session limit: impersonation sessions do not count", async (t) => {
     assert.equal(await count(), 2);
     const { status } = await own[2].login(userId);
     assert.deepEqual([status, await count()], [onLimit === 'evict' ? 200 : 403, 2]);
+  }
+});
+
+/** Starts an application in which root impersonates Ana. */
+async function impersonating(t, options) {
+  const client = await connect(t, undefined, options);
+  const send = (line) => client.sendCommand(line.split(' '));
+  await send('SESSION.POLICY shop SET history 1d preset aal2');
+  const made = await application(client, { label: (user) => user.email });
+  const root = made.browser('a');
+  const enter = async () => {
+    await root.login('root');
+    assert.equal((await root('/admin/impersonate-user', { userId: 'ana' })).status, 200);
+  };
+  await enter();
+  return { ...made, send, root, enter, sessions: new Sessions({ client, namespace: 'shop' }) };
+}
+
+test("impersonation: whatever ends the employee's session ends it", async (t) => {
+  const { auth, browser, enter, root, send, sessions } = await impersonating(t);
+  const { internalAdapter } = await auth.$context;
+  for (const end of [
+    () => send('SESSION.REVOKE shop root ALL'),
+    () => send('SESSION.BLOCK shop root').then(() => send('SESSION.UNBLOCK shop root')),
+    () => send('SESSION.REVOKEMATCH shop COUNT 10000 META 1 acting_as ana'),
+    () => send('SESSION.POLICY shop SET max 1').then(() => browser('b').login('root')),
+  ]) {
+    assert.equal((await root.session()).userId, 'ana');
+    assert.equal((await internalAdapter.listSessions('ana')).length, 1);
+    await end();
+    assert.equal((await root('/admin/stop-impersonating', {})).status, 401, String(end));
+    assert.deepEqual(await internalAdapter.listSessions('ana'), []);
+    await sleep(5); // A login in the millisecond of a revocation would be refused.
+    await enter();
+  }
+  assert.match((await sessions.endedDevices('ana'))[0].detail, /impersonator's session has ended/);
+});
+
+test("impersonation: the employee's devices and the audit log show it", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'cloakroom-audit-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const { enter, root, sessions } = await impersonating(t,
+    { args: ['--audit-log', join(folder, 'log')] });
+  const acting = async () => (await sessions.devices('root')).flatMap((it) => it.actingAs ?? []);
+  for (const leave of [() => root('/admin/stop-impersonating', {}), () => root('/sign-out', {}),
+    () => root.login('bob')]) {
+    assert.deepEqual(await acting(), ['ana']);
+    await leave();
+    assert.deepEqual(await acting(), [], String(leave));
+    await enter();
+  }
+  const events = () => readFileSync(join(folder, 'log'), 'utf8').split('\n').slice(0, -1)
+    .map((line) => JSON.parse(line)).filter(({ event }) => event === 'impersonation')
+    .map(({ user, reason }) => `${user} ${reason}`);
+  while (events().length < 7) await sleep(20);
+  assert.equal(events().join(), `${'root enter,root leave,'.repeat(3)}root enter`);
+});
+
+test('disableRefresh is passive, and other requests keep an impersonation alive', async (t) => {
+  const { root, send, store } = await impersonating(t, { args: ['--test-mode', 'yes'] });
+  const minutesLeft = async () => {
+    const { body } = await root('/get-session?disableRefresh=true');
+    return Math.round(await store.endsIn(body?.session) / 600) * 10;
+  };
+  await send('SESSION.POLICY shop SET preset aal3');
+  await root.session();
+  for (let round = 0; round < 3; round++) {
+    await send('TEST.ADVANCE 420000');
+    assert.deepEqual([await minutesLeft(), await minutesLeft()], [10, 10]);
+    await root.session();
+  }
+  for (const expected of ['ana', undefined]) {
+    await send('TEST.ADVANCE 500000');
+    assert.equal((await root('/get-session?disableRefresh=true')).body?.user.id, expected);
+  }
+  assert.equal(await store.endsIn(null), null);
+});
+
+test('Better Auth: logins have a label, and revocations a reason', async (t) => {
+  const { auth, browser, root, sessions, store } = await impersonating(t);
+  await root('/admin/stop-impersonating', {});
+  const password = { currentPassword: 'for the tests', newPassword: 'for the tests' };
+  const [phone, laptop] = ['b', 'c'].map(browser);
+  const headers = () => ({ cookie: [...laptop.jar].map((pair) => pair.join('=')).join('; ') });
+  for (const [reason, end] of Object.entries({
+    'other devices logged out': () => laptop('/revoke-other-sessions', {}),
+    'logged out everywhere': () => laptop('/revoke-sessions', {}),
+    'password changed': () => (
+      laptop('/change-password', { ...password, revokeOtherSessions: true })),
+    'phone lost': () => (
+      store.withReason('phone lost', () => auth.api.revokeSessions({ headers: headers() }))),
+    'user banned': () => root('/admin/ban-user', { userId: 'bob' }),
+  })) {
+    await sleep(5); // A login in the millisecond of a revocation would be refused.
+    for (const call of [phone, laptop]) await call.login('bob');
+    const { token } = await phone.session();
+    await end();
+    const { detail, meta } = await (await sessions.open(token)).whyEnded();
+    assert.deepEqual([detail, meta.user_label], [reason, 'bob@example.org']);
   }
 });
 

@@ -178,8 +178,13 @@ test('idle timeout: a request just before expiry stays logged in', async (t) => 
   const { after, send } = await site(t, { Store: DropInStore, user,
     link: { proxy, args: TEST_MODE }, middleware: { cookie: { maxAge: 8 * DAY_MS } } });
   const ana = await after(put({ userId: 'ana' }));
-  await send('TEST.ADVANCE', 5 * DAY_MS);
-  await ana.run((req) => send('TEST.ADVANCE', 5 * DAY_MS).then(() => put({ paid: 1 })(req)));
+  await send('TEST.ADVANCE', 8 * DAY_MS - 8000);
+  const extended = proxy.spoil('SESSION.SAVE', (socket, reply) => socket.write(reply));
+  await ana.run(async (req) => {
+    await extended;
+    await send('TEST.ADVANCE', 5 * DAY_MS);
+    req.session.paid = 1;
+  });
   proxy.commands.length = 0;
   assert.deepEqual([await ana.run(read), proxy.commands],
     [{ userId: 'ana', paid: 1 }, ['SESSION.LOAD']]);

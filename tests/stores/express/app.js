@@ -11,25 +11,29 @@ const { call, makeCalls } = require('./calls');
 const { connect } = require('./clients');
 
 const { PORT, STORE_NAMESPACE, STORE_MODE, STORE_KIND, SWITCHED_AT } = process.env;
-const { CHECK_EVERY_MS, MAX_OUTAGE_MS, STORE_BEARER } = process.env;
+const { CHECK_EVERY_MS, MAX_OUTAGE_MS, STORE_BEARER, STORE_LABEL, STORE_ROLLING } = process.env;
 
 function storeOf(client) {
   if (['plain', 'usual'].includes(STORE_MODE)) return new RedisStore({ client });
   const takeOver = STORE_MODE === 'cloakroom' ? undefined
     : { since: Number(SWITCHED_AT), keep: STORE_MODE === 'keep' };
+  const label = STORE_LABEL && ((data, req) => `${req.user}@Example.org`);
+  const options = { client, namespace: STORE_NAMESPACE, takeOver, impersonator: 'employee', label };
   if (STORE_KIND === 'drop-in') {
     const user = (data) => data.passport?.user;
-    return new DropInStore({ client, namespace: STORE_NAMESPACE, takeOver, user });
+    return new DropInStore({ ...options, user });
   }
   const sockets = CHECK_EVERY_MS
     && { checkEvery: Number(CHECK_EVERY_MS), maxOutage: Number(MAX_OUTAGE_MS) };
   const bearer = STORE_BEARER && { bearer: true, bindToDevice: { reportOnly: true } };
-  return new CloakroomStore({
-    client, namespace: STORE_NAMESPACE, takeOver, ...sockets, ...bearer,
-  });
+  return new CloakroomStore({ ...options, ...sockets, ...bearer });
 }
 
 const KEYS = ['cart', 'lang', 'flash', 'count', 'role', 'factor', 'sudo'];
+
+const isPassive = (url) => /^\/ends|[?&]passive=1/.test(url);
+const deviceOf = (device) => ({ ...device, acting_as: device.actingAs });
+const endingOf = (ended) => ({ reason: ended?.reason ?? null, detail: ended?.detail ?? undefined });
 
 const PAGES = {
   me({ user = null, session: data }) {
@@ -55,6 +59,17 @@ const PAGES = {
     Object.assign(req.session, before);
     if (req.query.key) PAGES.set(req);
   },
+  async impersonate(req) {
+    if (!req.user) throw new Error('nobody is logged in');
+    req.session.employee = req.user;
+    await call(req, 'login', req.query.user, { keepSessionInfo: true });
+  },
+  async unimpersonate(req) {
+    const { employee } = req.session;
+    if (!employee) return;
+    delete req.session.employee;
+    await call(req, 'login', employee, { keepSessionInfo: true });
+  },
   async logout(req) {
     await call(req.session, 'destroy');
   },
@@ -67,15 +82,16 @@ const PAGES = {
 const STORE_PAGES = {
   incr: async (req) => void await req.sessionStore.increment(req, 'count'),
   reauth: (req) => req.sessionStore.reauth(req).then(() => PAGES.set(req)),
-  devices: (req) => req.sessionStore.devices(req),
-  end: async (req) => void await req.sessionStore.endDevice(req, req.query.handle),
-  'end-others': async (req) => void await req.sessionStore.endOthers(req),
-  'end-all': async (req) => void await req.sessionStore.endAll(req),
+  devices: async (req) => (await req.sessionStore.devices(req)).map(deviceOf),
+  end: async (req) => void await req.sessionStore.endDevice(req, req.query.handle, req.query),
+  'end-others': async (req) => void await req.sessionStore.endOthers(req, req.query),
+  'end-all': async (req) => void await req.sessionStore.endAll(req, req.query),
+  ends: async (req) => ({ seconds: await req.sessionStore.endsIn(req) }),
   reset: (req) => req.sessionStore.endAll(req.query.user).then(() => PAGES.login(req)),
   async 'update-all'({ sessionStore, query: { user, key, value } }) {
     await sessionStore.updateAllDevices(user, { [key]: value });
   },
-  why: async (req) => ({ reason: (await req.sessionStore.why(req))?.reason ?? null }),
+  why: async (req) => endingOf(await req.sessionStore.why(req)),
 };
 
 passport.serializeUser((user, done) => done(null, user));
@@ -89,10 +105,12 @@ connect().then((client) => {
     secret: 'only for tests',
     resave: false,
     saveUninitialized: false,
+    rolling: Boolean(STORE_ROLLING),
     cookie: { maxAge: 14 * 86400 * 1000 },
   });
   app.use(sessions, passport.session());
   app.use(async (req, res, next) => {
+    if (isPassive(req.url)) store.passive?.(req);
     const gate = req.query.gate ?? req.query.early;
     if (gate) await once(net.connect(gate, '127.0.0.1').resume(), 'close');
     next();

@@ -3,11 +3,11 @@
 const cloakroom = require('cloakroom-session/fastify');
 const fastify = require('fastify');
 const { connect } = require('../express/clients');
-const { OPTIONS, answer, report } = require('./pages');
+const { OPTIONS, answer, isPassive, report } = require('./pages');
 
 connect().then((client) => {
   const app = fastify();
-  app.register(cloakroom, { client, ...OPTIONS });
+  app.register(cloakroom, { client, ...OPTIONS, passive: ({ url }) => isPassive(url) });
   app.setErrorHandler((error, request, reply) => {
     reply.code(report(error)).send({ error: error.message });
   });

@@ -6,9 +6,12 @@ const net = require('node:net');
 const OPTIONS = {
   namespace: process.env.STORE_NAMESPACE, maxAge: 14 * 86400, secret: 'only for tests',
   ...(process.env.STORE_BEARER && { bearer: true, bindToDevice: { reportOnly: true } }),
+  label: process.env.STORE_LABEL && ((data, user) => `${user}@Example.org`),
 };
 
 const KEYS = ['cart', 'lang', 'flash', 'count', 'role', 'factor', 'sudo'];
+
+const isPassive = (url) => /\/ends\b|[?&]passive=1/.test(url);
 
 const PAGES = {
   me({ user, data }) {
@@ -30,15 +33,20 @@ const PAGES = {
     await session.renew();
     if (query.key) PAGES.set(session, query);
   },
+  impersonate: (session, { user }) => session.impersonate(user),
+  unimpersonate: (session) => session.stopImpersonating(),
+  ends: async (session) => ({ seconds: await session.endsIn() }),
   logout: (session) => session.logout(),
   async leave(session) {
     await session.logout({ keepData: true });
     session.data.flash = 'bye';
   },
-  devices: (session) => session.devices(),
-  end: async (session, { handle }) => void await session.endDevice(handle),
-  'end-others': async (session) => void await session.endOthers(),
-  'end-all': async (session) => void await session.endAll(),
+  async devices(session) {
+    return (await session.devices()).map((device) => ({ ...device, acting_as: device.actingAs }));
+  },
+  end: async (session, { handle, reason }) => void await session.endDevice(handle, { reason }),
+  'end-others': async (session, { reason }) => void await session.endOthers({ reason }),
+  'end-all': async (session, { reason }) => void await session.endAll({ reason }),
   async reset(session, query, sessions) {
     await sessions.endAll(query.user);
     await PAGES.login(session, query);
@@ -46,7 +54,10 @@ const PAGES = {
   async 'update-all'(_, { user, key, value }, sessions) {
     await sessions.updateAllDevices(user, { [key]: value });
   },
-  why: async (session) => ({ reason: (await session.why())?.reason ?? null }),
+  async why(session) {
+    const ended = await session.why();
+    return { reason: ended?.reason ?? null, detail: ended?.detail ?? undefined };
+  },
 };
 
 async function answer(page, session, query, sessions) {
@@ -61,4 +72,4 @@ function report(error) {
   return ['SESSLIMIT', 'BLOCKED', 'REVOKED'].includes(error.code) ? 409 : 503;
 }
 
-module.exports = { OPTIONS, answer, report };
+module.exports = { OPTIONS, answer, isPassive, report };

@@ -4,11 +4,11 @@ const { serve } = require('@hono/node-server');
 const { cloakroom } = require('cloakroom-session/hono');
 const { Hono } = require('hono');
 const { connect } = require('../express/clients');
-const { OPTIONS, answer, report } = require('../fastify/pages');
+const { OPTIONS, answer, isPassive, report } = require('../fastify/pages');
 
 connect().then((client) => {
   const app = new Hono();
-  app.use(cloakroom({ client, ...OPTIONS }));
+  app.use(cloakroom({ client, ...OPTIONS, passive: (c) => isPassive(c.req.url) }));
   app.onError((error, c) => c.json({ error: error.message }, report(error)));
   app.get('/:page', async (c) => (
     c.json(await answer(c.req.param('page'), c.var.session, c.req.query(), c.var.sessions))));

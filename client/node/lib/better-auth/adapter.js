@@ -1,7 +1,11 @@
 // Handles the database adapter's queries for the `session` model.
 'use strict';
-const { CloakroomError, hasCode } = require('../link');
-const { USER_SINCE, checkChanges, hasExpired, parseReference } = require('./rows');
+const { Reason } = require('../core/reasons');
+const { CloakroomError, hasCode, text } = require('../link');
+const { currentCall } = require('./calls');
+const {
+  IMPERSONATOR, IMPERSONATOR_TOKEN, USER_SINCE, checkChanges, hasExpired, parseReference,
+} = require('./rows');
 const { matcher, unsupported, valuesOf } = require('./where');
 
 /** @import { Row, Rows } from './rows' */
@@ -42,6 +46,7 @@ const REFUSALS = {
   SESSLIMIT: { code: 'SESSION_LIMIT', message: 'You are logged in on too many devices' },
   BLOCKED: { code: 'USER_BLOCKED', message: 'Your account is blocked' },
   REVOKED: { code: 'LOGIN_REVOKED', message: 'You were logged out everywhere. Log in again' },
+  NOSESSION: { code: 'LOGIN_REVOKED', message: 'Your session has ended. Log in again' },
 };
 
 /**
@@ -58,6 +63,8 @@ function explainRefusal(error) {
 
 class SessionModel {
   #rows;
+  #impersonations;
+  #labelOf;
   /** @type {WeakSet<object>} */
   #adapters = new WeakSet();
   /**
@@ -66,9 +73,14 @@ class SessionModel {
    */
   #listings = new Map();
 
-  /** @param {Rows} rows */
-  constructor(rows) {
+  /**
+   * @param {Rows} rows @param {import('./impersonation').Impersonations} impersonations
+   * @param {(user: unknown) => Promise<string>} labelOf
+   */
+  constructor(rows, impersonations, labelOf) {
     this.#rows = rows;
+    this.#impersonations = impersonations;
+    this.#labelOf = labelOf;
   }
 
   /**
@@ -127,6 +139,10 @@ class SessionModel {
   async #create(adapter, { data, select }) {
     const user = await findUser(adapter, data.userId);
     const bound = { ...data, [USER_SINCE]: sinceOf(user) };
+    const ownToken = data[IMPERSONATOR_TOKEN];
+    const entering = ownToken && this.#impersonations.enter(ownToken, text(data.userId));
+    const link = await entering?.catch(explainRefusal);
+    const label = user && !data.impersonatedBy ? await this.#labelOf(user) : undefined;
     const retry = async (/** @type {unknown} */ error) => {
       if (!hasCode(error, 'SESSLIMIT')) throw error;
       // Remove stale sessions that count towards the session limit, then retry. The search ends
@@ -135,10 +151,14 @@ class SessionModel {
       const where = [{ field: 'userId', value: data.userId }];
       const found = await this.#findWithUsers(adapter, { where });
       await this.#remove(found.filter(hasExpired));
-      return this.#rows.create(bound);
+      return this.#rows.create(bound, { label, link });
     };
-    const row = await this.#rows.create(bound).catch(retry).catch(explainRefusal);
-    return selected(row, select);
+    try {
+      return selected(await this.#rows.create(bound, { label, link }).catch(retry), select);
+    } catch (error) {
+      if (ownToken) await this.#impersonations.leave(ownToken).catch(() => {});
+      return explainRefusal(error);
+    }
   }
 
   /** @param {any} adapter @param {Query} query */
@@ -242,7 +262,21 @@ class SessionModel {
     const results = await Promise.all(this.#readCandidates(where, takesReferences));
     const found = results.flatMap((each) => each ?? []);
     const rows = await this.#rows.withColumns(found, where.map(({ field }) => field));
-    return rows.filter(matches);
+    const live = [];
+    for (const row of rows.filter(matches)) {
+      if (!row[IMPERSONATOR] || await this.#checkImpersonator(row)) live.push(row);
+    }
+    return live;
+  }
+
+  /** Ends a customer's session if its impersonation is over. Resolves to whether it goes on.
+   * @param {Row} row */
+  async #checkImpersonator(row) {
+    const chain = await this.#impersonations.chainOf(row[IMPERSONATOR], row.userId);
+    const isUse = row.token !== row.id && !currentCall().isPassive;
+    if (!chain) await this.#rows.delete(row, Reason.IMPERSONATOR_GONE);
+    else if (isUse) await this.#impersonations.touch(chain);
+    return chain !== undefined;
   }
 
   /**

@@ -4,12 +4,18 @@
 'use strict';
 const { unescape } = require('node:querystring');
 const { lazyClient } = require('../clients');
+const { secondsLeft, timeLeft } = require('../core/extension');
+const { labelFinder } = require('../core/meta');
+const { reasonIn } = require('../core/reasons');
 const { beginLogin, currentScope, newScope, runIn, runningScope } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
 const { refuseDeviceOptions } = require('../device');
+const { record } = require('../link');
 const { warnIfOld } = require('../versions');
 const { SessionModel } = require('./adapter');
-const { Rows, SCOPE, UNLIMITED, parseReference } = require('./rows');
+const { callOf, runAs } = require('./calls');
+const { Impersonations, linkIn } = require('./impersonation');
+const { IMPERSONATOR_TOKEN, Rows, SCOPE, TOKEN, UNLIMITED, parseReference } = require('./rows');
 
 /** @import * as api from '../../better-auth' */
 
@@ -17,6 +23,7 @@ const REVOKING_PATHS = ['/revoke-session', '/revoke-other-sessions', '/admin/rev
 // The endpoints that read a password's hash themselves, and then log the user in.
 const PASSWORD_PATHS =
   ['/sign-in/email', '/sign-in/username', '/sign-in/phone-number', '/change-password'];
+const LEAVING_PATHS = ['/admin/stop-impersonating', '/sign-out'];
 
 /**
  * Lets `findSession` accept a public session id in place of a token during this request, once the
@@ -105,7 +112,8 @@ function exemptFromLimit(context, { path, headers }) {
  * Sets up the request context for logins and revocations, even in runtimes without node:http.
  * @param {any} context @param {any} request
  */
-function enterRequest(context, { path }) {
+function enterRequest(context, request) {
+  const { path } = request;
   const outer = currentScope();
   // A hook may call another endpoint, so nested requests share one record of revoked users.
   if (outer) outer.revoked ??= new Map();
@@ -113,15 +121,79 @@ function enterRequest(context, { path }) {
   // Only a revocation after the hash was read concerns a login, whatever the caller did before.
   const running = PASSWORD_PATHS.includes(path) ? undefined : runningScope();
   const scope = running ?? { ...newScope(), revoked };
+  const about = callOf(request);
   const calls = Object.entries(context.internalAdapter);
-  const internal = Object.fromEntries(calls.map(([name, call]) => (
-    [name, (/** @type {unknown[]} */ ...args) => runIn(scope, () => call(...args))])));
+  const internal = Object.fromEntries(calls.map(([name, call]) => [name,
+    (/** @type {unknown[]} */ ...args) => runIn(scope, () => runAs(about, () => call(...args)))]));
   context.internalAdapter = {
     ...internal,
     /** @param {string} user @param {unknown} forget @param {object} data @param {unknown[]} rest */
     createSession: (user, forget, data, ...rest) => (
       internal.createSession(user, forget, { ...data, [SCOPE]: scope }, ...rest)),
   };
+}
+
+/**
+ * Lets the admin plugin's impersonation begin on the employee's own session.
+ * @param {any} context
+ */
+function enterImpersonation(context) {
+  const { internalAdapter: internal } = context;
+  context.internalAdapter = {
+    ...internal,
+    /** @param {string} user @param {unknown} forget @param {object} data @param {unknown[]} rest */
+    createSession: (user, forget, data, ...rest) => internal.createSession(
+      user, forget, { ...data, [IMPERSONATOR_TOKEN]: context.session.session.token }, ...rest),
+  };
+}
+
+/**
+ * Returns the token of the employee's own session, which the admin plugin keeps in a cookie. Its
+ * signature needs no check, because the token itself is the credential.
+ * @param {any} request
+ */
+function impersonatorTokenOf({ context, headers, path }) {
+  const cookies = headers?.get('cookie');
+  if (!cookies || path === '/get-session' || path === '/admin/impersonate-user') return undefined;
+  const start = `${context.createAuthCookie('admin_session').name}=`;
+  const pair = cookies.split(/; */).find((/** @type {string} */ each) => each.startsWith(start));
+  const [token] = unescape(pair?.slice(start.length) ?? '').split(':');
+  return TOKEN.test(token) ? token : undefined;
+}
+
+/**
+ * Ends the browser's impersonation when the request returns to the employee, signs out or logs in.
+ * @param {Impersonations} impersonations @param {any} request
+ */
+function leaveImpersonation(impersonations, request) {
+  const { context, path } = request;
+  const { internalAdapter: internal } = context;
+  const name = LEAVING_PATHS.includes(path) ? 'deleteSession' : 'createSession';
+  context.internalAdapter = {
+    ...internal,
+    async [name](/** @type {unknown[]} */ ...args) {
+      const result = await internal[name](...args);
+      await impersonations.leave(String(impersonatorTokenOf(request)));
+      return result;
+    },
+  };
+}
+
+/**
+ * Implements `endsIn`. An impersonation also ends with the employee's own session.
+ * @param {Sessions} sessions @param {Impersonations} impersonations
+ * @param {{token: string, expiresAt: Date | string} | null} [session]
+ */
+async function endsIn(sessions, impersonations, session) {
+  if (!session) return null;
+  if (!TOKEN.test(session.token)) throw new TypeError('endsIn needs the `session` of getSession');
+  const leftMs = await timeLeft(sessions, session.token);
+  const { user, meta, deadline } = await sessions.peek(session.token, 'NOTOUCH');
+  const link = linkIn(record(meta));
+  const chain = link ? await impersonations.chainOf(link, user) : [];
+  if (leftMs === undefined || !deadline || !chain) return null;
+  const earlierMs = Math.max(0, ...chain.map((own) => deadline - Number(own.deadline)));
+  return secondsLeft(leftMs - earlierMs, Number(new Date(session.expiresAt)) - Date.now());
 }
 
 /**
@@ -145,9 +217,14 @@ const before = (matcher, prepare) => (
 function cloakroom({ client, namespace, ...others }) {
   refuseDeviceOptions('the plugin for Better Auth', others);
   const sessions = new Sessions({ client: lazyClient(client, namespace), namespace });
+  const impersonations = new Impersonations(sessions);
+  const labelOf = labelFinder(others);
   return {
     id: 'cloakroom',
     beginLogin: () => beginLogin(currentScope()),
+    endsIn: (/** @type {any} */ session) => endsIn(sessions, impersonations, session),
+    withReason: (/** @type {string} */ reason, /** @type {() => unknown} */ work) => (
+      runAs({ reason: reasonIn({ reason }) }, work)),
     init(/** @type {any} */ { adapter, options, tables, version }) {
       warnIfOld('better-auth', console.warn, version);
       if (!options.database || options.secondaryStorage) {
@@ -155,11 +232,15 @@ function cloakroom({ client, namespace, ...others }) {
           + 'secondaryStorage. Otherwise it keeps sessions where a logout does not end them');
       }
       dropForeignKeys(tables);
-      new SessionModel(new Rows(sessions, tables.session.fields)).takeOver(adapter);
+      const rows = new Rows(sessions, tables.session.fields);
+      new SessionModel(rows, impersonations, labelOf).takeOver(adapter);
     },
     hooks: {
       before: [
-        before(({ path }) => path !== '/get-session', enterRequest),
+        before(({ path, query }) => path !== '/get-session' || query?.disableRefresh, enterRequest),
+        before(({ path }) => path === '/admin/impersonate-user', enterImpersonation),
+        before((request) => impersonatorTokenOf(request) !== undefined,
+          (_, request) => leaveImpersonation(impersonations, request)),
         before(({ path }) => REVOKING_PATHS.includes(path), acceptReferences),
         before(({ path }) => path === '/sign-out', ignoreReferences),
         before(concernsTwoFactor, exemptFromLimit),

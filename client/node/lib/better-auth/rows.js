@@ -6,8 +6,11 @@
 // the session handle, and listed rows carry that reference in place of a token.
 'use strict';
 const { realNow } = require('../clock');
+const { LABEL } = require('../core/meta');
 const { newId } = require('../ids');
 const { CloakroomError, counted, hasCode, pages, record, text } = require('../link');
+const { currentCall } = require('./calls');
+const { LINK, linkIn } = require('./impersonation');
 
 /** @import { Sessions } from '../core/sessions' */
 /** @typedef {Record<string | symbol, any>} Row */
@@ -29,6 +32,10 @@ const USER_SINCE = Symbol('user since');
 const UNLIMITED = Symbol('unlimited');
 /** The property of a new row that holds the context of the login request. */
 const SCOPE = Symbol('scope');
+/** The property of a new row that holds the token of the impersonator's own session. */
+const IMPERSONATOR_TOKEN = Symbol("impersonator's token");
+/** The property of a stored row that holds its link: see impersonation.js. */
+const IMPERSONATOR = Symbol('impersonator');
 
 /** @param {string} user @param {string} handle */
 const referenceTo = (user, handle) => `ref~${handle}${Buffer.from(user).toString('base64url')}`;
@@ -88,12 +95,13 @@ class Rows {
    *
    * After a lost reply, a PUT is repeated with the same token, and a CREATE is not. If the call
    * fails, Better Auth sets no cookie, so the browser keeps what it had.
-   * @param {Row} data
+   * @param {Row} data @param {{label?: string, link?: string}} [more] the store's own meta
    */
-  async create(data) {
+  async create(data, { label, link } = {}) {
     const user = text(data.userId);
     const values = await this.#encode(data, (value, { required, defaultValue }) => (
-      value === undefined || (required && value === null) ? valueOf(defaultValue) : value));
+      value === undefined || (required && value === null) ? valueOf(defaultValue) : value),
+    { [LABEL]: label, [LINK]: link });
     values.push('IDLE', SECONDS_MAX, 'ABS', secondsUntil(data.expiresAt, Date.now()));
     let token = newId(user);
     /** @type {(string | number)[] | undefined} */
@@ -229,16 +237,20 @@ class Rows {
     return full.flatMap((row) => row ?? []);
   }
 
-  /** Deletes a session, and resolves to whether it existed. @param {Row} row */
-  async delete({ id, token }) {
+  /**
+   * Deletes a session, and resolves to whether it existed. Without a reason, a session whose token
+   * is known counts as logged out.
+   * @param {Row} row @param {string} [reason]
+   */
+  async delete({ id, token }, reason = currentCall().reason) {
     const { user = '', handle = '' } = parseReference(id) ?? {};
-    if (token === id) return this.#sessions.endDevice(user, handle);
+    if (token === id || reason) return this.#sessions.endDevice(user, handle, reason);
     return this.#sessions.destroy(token);
   }
 
   /** @param {unknown} user */
   deleteOfUser(user) {
-    return this.#sessions.endAll(text(user));
+    return this.#sessions.endAll(text(user), undefined, undefined, currentCall().reason);
   }
 
   /**
@@ -277,7 +289,8 @@ class Rows {
   /** @param {unknown} token */
   async #read(token) {
     if (typeof token !== 'string' || !TOKEN.test(token)) return undefined;
-    const reply = await this.#sessions.onToken('GET', token);
+    const noTouch = currentCall().isPassive ? ['NOTOUCH'] : [];
+    const reply = await this.#sessions.onToken('GET', token, ...noTouch);
     return reply ? record(reply) : undefined;
   }
 
@@ -296,10 +309,10 @@ class Rows {
   /**
    * Encodes a row as the META and FIELDS options.
    * @param {Row} row @param {(value: any, column: any) => any} complete adds default values
+   * @param {Record<string, string | undefined>} [own] meta that is no column
    */
-  async #encode(row, complete) {
-    /** @type {string[][]} */
-    const meta = [];
+  async #encode(row, complete, own = {}) {
+    const meta = /** @type {string[][]} */ (Object.entries(own).filter(([, value]) => value));
     /** @type {string[][]} */
     const fields = [];
     if (row[USER_SINCE]) meta.push(['auth.user.createdAt', row[USER_SINCE]]);
@@ -329,6 +342,7 @@ class Rows {
     /** @type {Row} */
     const row = { id, token: token ?? id, userId: user };
     Object.defineProperty(row, USER_SINCE, { value: stored['auth.user.createdAt'] });
+    Object.defineProperty(row, IMPERSONATOR, { value: linkIn(stored) });
     for (const [name, { type, transform }] of this.#columns) {
       let value = storedValue(stored, name);
       if (transform?.output) value = await transform.output(value);
@@ -338,4 +352,7 @@ class Rows {
   }
 }
 
-module.exports = { Rows, SCOPE, UNLIMITED, USER_SINCE, checkChanges, hasExpired, parseReference };
+module.exports = {
+  IMPERSONATOR, IMPERSONATOR_TOKEN, Rows, SCOPE, TOKEN, UNLIMITED, USER_SINCE, checkChanges,
+  hasExpired, parseReference,
+};

@@ -17,6 +17,13 @@ class Feature {
     this.#refusal = RegExp(`^ERR (unknown option ')?(${options.join('|')})\\b`);
   }
 
+  /** Returns the feature of a whole command, which an older account may not be allowed either. */
+  static ofCommand() {
+    const feature = new Feature();
+    feature.#refusal = /^(ERR unknown command|NOPERM)/;
+    return feature;
+  }
+
   /** Whether an error says that the server lacks one of the options. @param {any} error */
   isRefusal(error) {
     return this.#refusal.test(error?.message);

@@ -1,4 +1,4 @@
-// What the package does when the server is older than 0.6.0.
+// What the package does when the server is older than 0.7.0.
 'use strict';
 const { monotonicNow, realNow } = require('../clock');
 const { tokenOf } = require('../ids');
@@ -21,6 +21,14 @@ class ServerFeatures {
   authAge = new Feature('AUTHAGE');
   /** The options of server 0.6.0 for writes that overlap, including the NOREUSE of ROTATE. */
   overlaps = new Feature('SEEN', 'WITHVERSION', 'NOREUSE');
+  /** The options of server 0.7.0 that leave a read's extension to the client. */
+  ttl = new Feature('NOEXTEND', 'WITHTTL');
+  /** The option of server 0.7.0 that says why sessions are revoked. */
+  reason = new Feature('REASON');
+  /** SESSION.EXPLAIN of server 0.7.0. */
+  explain = Feature.ofCommand();
+  /** PUBLISH, which an account for sessions need not have. */
+  publish = Feature.ofCommand();
 }
 
 /**

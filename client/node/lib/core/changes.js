@@ -1,13 +1,15 @@
-// The four ways to change a stored session: a save, the removal of its user, a renewal and a login.
-// Each stores the request's changed data in the same command, and then updates `session.stored`.
+// The ways to change a stored session: a save, the removal of its user, a renewal, a login, and the
+// start or end of an impersonation. Each stores the request's changed data in the same command, and
+// then updates `session.stored`.
 'use strict';
 const { monotonicNow, realNow } = require('../clock');
 const { tokenOf } = require('../ids');
 const { invariant } = require('../invariant');
 const { record } = require('../link');
-const { loginOf, metaOption } = require('./create');
+const { loginOf } = require('./create');
 const { failWithValidId } = require('./failures');
 const { LIFETIME, PYTHON_LIFETIME, nextUndo, tagOf } = require('./fields');
+const { ACTING_AS, LABEL, ifChanged, metaOption } = require('./meta');
 const { revokedAt } = require('./scope');
 const { State, liveState } = require('./state');
 const { fitLifetime, gainedSeconds, timeoutOptions } = require('./timeouts');
@@ -23,7 +25,20 @@ const { Write } = require('./write');
 const noUndo = () => undefined;
 
 /** @param {Session} session */
-const metaIfMissing = (session) => (session.lacksMeta ? metaOption(session) : []);
+const deviceMetaIfMissing = (session) => (session.lacksMeta ? session.meta() : {});
+
+/**
+ * Returns the store's own meta for a login or logout, which ends an impersonation.
+ * @param {Session} session @param {string} label
+ */
+const metaOfOwner = ({ stored }, label) => (
+  { [ACTING_AS]: ifChanged(stored.actingAs, ''), [LABEL]: ifChanged(stored.label, label) });
+
+/** Finds the label of a session that has just migrated. @param {Session} session */
+async function labelIfMissing(session) {
+  if (!session.lacksMeta || !session.user || session.actingAs) return undefined;
+  return await session.findLabel(session.user) || undefined;
+}
 
 /**
  * Returns the UNDO field after a write. If this request has renewed the id, the values that it
@@ -45,8 +60,10 @@ async function saveChanges(session, alsoHidden = []) {
   const { id, user, handle, unconfirmedId, readAt } = session.stored;
   const write = new Write(session, user);
   const gained = gainedSeconds(session);
+  const label = await labelIfMissing(session);
   const options = [
-    ...timeoutOptions(session, user, { keepsIdle: gained === 0 }), ...metaIfMissing(session),
+    ...timeoutOptions(session, user, { keepsIdle: gained === 0 }),
+    ...metaOption(deviceMetaIfMissing(session), { [LABEL]: label }),
   ];
   const newestIn = (/** @type {Stored} */ base) => base.newest || tagOf(id);
   const reply = await write.send({
@@ -56,7 +73,7 @@ async function saveChanges(session, alsoHidden = []) {
   });
   write.finish({
     state: session.isStale ? State.SUPERSEDED : liveState(user, unconfirmedId),
-    id, handle, unconfirmedId, readAt, version: Number(reply), newest: newestIn(write.old),
+    id, handle, unconfirmedId, readAt, label, version: Number(reply), newest: newestIn(write.old),
   });
   if (user && gained > 0) await fitLifetime(session);
 }
@@ -69,7 +86,10 @@ async function saveWithoutUser(session) {
   invariant(session.user, 'only a logged-in session has a user to remove');
   const { id, unconfirmedId, readAt, newest } = session.stored;
   const write = new Write(session, '');
-  const options = ['LOGOUT', ...timeoutOptions(session, ''), ...metaIfMissing(session)];
+  const options = [
+    'LOGOUT', ...timeoutOptions(session, ''),
+    ...metaOption(deviceMetaIfMissing(session), metaOfOwner(session, '')),
+  ];
   await session.sessions.retire?.(id);
   const reply = await write.send({
     command: (args, seen) => session.send('SET', [...options, ...args], seen),
@@ -79,6 +99,7 @@ async function saveWithoutUser(session) {
     // If the request's id was in its grace period, this logout has ended that period.
     state: session.isStale ? State.ENDED : liveState('', unconfirmedId),
     id, unconfirmedId, readAt, version: Number(reply), newest: newest || tagOf(id),
+    actingAs: '', label: '',
   });
   session.graceUntil = 0;
 }
@@ -91,15 +112,35 @@ async function rotateForRenewal(session, id, graceMs) {
   const { user } = session;
   const write = new Write(session, user);
   const gained = gainedSeconds(session);
+  const label = await labelIfMissing(session);
   const options = [
     'GRACE', graceMs, ...timeoutOptions(session, user, { keepsIdle: gained === 0 }),
-    ...metaOption(session),
+    ...metaOption(session.meta(), { [LABEL]: label }),
   ];
-  const leftMs = await rotate(session, write, { id, user }, {
+  const leftMs = await rotate(session, write, { id, user, label }, {
     command: rotateCommand(session, { id, options }),
     undoAfter: (base, changed) => undoForOldIds(session, base, changed, tagOf(id)),
   });
   if (user && gained > 0) await fitLifetime(session, leftMs);
+}
+
+/**
+ * Gives the session a new id, and a user to act as or none. Earlier ids end at once, but the login
+ * and its timeouts stay, by the rule "an impersonated session stays the impersonator's".
+ * @param {Session} session @param {{id: string, actingAs?: string, isDerived?: boolean}} change
+ */
+async function rotateForImpersonation(session, { id, actingAs = '', isDerived }) {
+  const { user, stored } = session;
+  const write = new Write(session, user);
+  const meta = { [ACTING_AS]: ifChanged(stored.actingAs, actingAs) };
+  const options = ['GRACE', 0, ...metaOption(session.meta(), meta)];
+  await rotate(session, write, { id, user, actingAs }, {
+    command: rotateCommand(session, { id, options, isDerived }),
+    undoAfter: noUndo,
+  });
+  session.graceUntil = 0;
+  if (meta[ACTING_AS] === undefined) return;
+  await session.sessions.publish({ event: 'impersonation', user, handle: session.stored.handle });
 }
 
 /**
@@ -110,10 +151,11 @@ async function rotateForRenewal(session, id, graceMs) {
  */
 async function rotateForLogin(session, { user, id, options: given = [], isDerived }) {
   invariant([user, ''].includes(session.user), "a login never rotates another user's session");
-  const { scope, sessions } = session;
+  const { loginLabel: label, scope, sessions } = session;
   const write = new Write(session, user);
   const options = [
-    'USER', user, ...given, ...timeoutOptions(session, user), ...metaOption(session),
+    'USER', user, ...given, ...timeoutOptions(session, user),
+    ...metaOption(session.meta(), metaOfOwner(session, label)),
   ];
   // Suppose that a form ends the user's other devices and logs in again, and is sent twice. The
   // second request's revocation would refuse the first one's login as too old. So a request that
@@ -121,7 +163,7 @@ async function rotateForLogin(session, { user, id, options: given = [], isDerive
   // every revocation has spared it.
   const hasRevokedOwnUser = user === session.user && revokedAt(scope, sessions.namespace, user) > 0;
   const login = hasRevokedOwnUser ? undefined : loginOf(session, user);
-  const leftMs = await rotate(session, write, { id, user }, {
+  const leftMs = await rotate(session, write, { id, user, label, actingAs: '' }, {
     command: rotateCommand(session, { id, options, login, isDerived }),
     undoAfter: noUndo,
     // A login replaces the lifetime, which the request may have read from Python's fields.
@@ -152,10 +194,11 @@ function rotateCommand({ id: oldId, sessions }, { id, options, login, isDerived 
 /**
  * Sends a write that replaces the id.
  * @param {Session} session @param {Write} write
- * @param {{id: string, user: string}} next the session's id and user afterwards @param {Plan} plan
+ * @param {Pick<Stored, 'id' | 'user' | 'actingAs' | 'label'>} next the session afterwards
+ * @param {Plan} plan
  * @returns {Promise<number>} the session's remaining lifetime in milliseconds, or 0 if unknown
  */
-async function rotate(session, write, { id, user }, plan) {
+async function rotate(session, write, { id, user, actingAs, label }, plan) {
   invariant(session.id, 'only a stored session is rotated');
   await session.sessions.retire?.(session.id);
   const began = realNow();
@@ -165,8 +208,11 @@ async function rotate(session, write, { id, user }, plan) {
   const { version, handle, deadline = began } = record(reply);
   write.finish({
     state: liveState(user), id, handle, newest, version: Number(version), readAt: monotonicNow(),
+    actingAs, label,
   });
   return deadline - began;
 }
 
-module.exports = { rotateForLogin, rotateForRenewal, saveChanges, saveWithoutUser };
+module.exports = {
+  rotateForImpersonation, rotateForLogin, rotateForRenewal, saveChanges, saveWithoutUser,
+};

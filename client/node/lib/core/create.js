@@ -2,9 +2,10 @@
 'use strict';
 const { monotonicNow, realNow } = require('../clock');
 const { isOwnId, tokenOf } = require('../ids');
-const { counted, hasCode, noSession, record } = require('../link');
+const { hasCode, noSession, record } = require('../link');
 const { failWithValidId } = require('./failures');
 const { NEWEST, changeOptions, encode, tagOf } = require('./fields');
+const { ACTING_AS, LABEL, metaOption } = require('./meta');
 const { liveState } = require('./state');
 const { fitLifetime, timeoutOptions } = require('./timeouts');
 
@@ -23,12 +24,6 @@ const { fitLifetime, timeoutOptions } = require('./timeouts');
  * @param {Session} session @param {string} user
  */
 const loginOf = ({ scope }, user) => (user && scope ? { user, scope } : undefined);
-
-/** Builds the option that describes the device. @param {Session} session */
-function metaOption(session) {
-  const meta = Object.entries(session.meta()).filter(([, value]) => value);
-  return counted('META', /** @type {string[][]} */ (meta));
-}
 
 /**
  * Sends the command that creates the session. The reply is null if the id already has a session,
@@ -73,22 +68,25 @@ async function storeNew(session, target, options) {
 /** Creates a session with the request's data. @param {Session} session
  * @param {NewSession} target */
 async function create(session, target) {
-  const leftMs = await storeNew(session, target, metaOption(session));
+  const label = (target.user && session.loginLabel) || undefined;
+  const leftMs = await storeNew(session, target, metaOption(session.meta(), { [LABEL]: label }));
+  session.stored.label ??= label;
   await fitLifetime(session, leftMs);
   await session.commit(); // This commit writes only if the session already existed with other data.
 }
 
 /**
  * Migrates a session from another library, unless it has already migrated.
- * @param {Session} session @param {NewSession} target @param {number} authAt
+ * @param {Session} session @param {NewSession & {actingAs?: string}} target @param {number} authAt
  */
 async function takeOver(session, target, authAt) {
+  const meta = metaOption({}, { [ACTING_AS]: target.actingAs || undefined });
   try {
-    await storeNew(session, target, ['AUTHAT', authAt]);
+    await storeNew(session, target, ['AUTHAT', authAt, ...meta]);
     await fitLifetime(session);
   } catch (error) {
     if (!hasCode(error, 'NOSESSION', 'VERCONFLICT')) throw error;
   }
 }
 
-module.exports = { create, loginOf, metaOption, takeOver };
+module.exports = { create, loginOf, takeOver };

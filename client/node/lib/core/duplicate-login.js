@@ -20,12 +20,13 @@ const { JUST_REPLACED_MS, State, isRecent } = require('./state');
 
 /**
  * Returns the login's derived id, or undefined if there is no cookie id or no secret.
- * @param {Session} session @param {string} user
- * @param {'login' | 'reauth'} call keeps a login from joining a second factor at the same path, as
- *   with GraphQL
+ * @param {Session} session
+ * @param {import('./login').Attempt} attempt its `call` keeps a login from joining a second factor
+ *   at the same path, as with GraphQL
  */
-function derivedIdOf(session, user, call) {
+function derivedIdOf(session, { user, call: name, actingAs }) {
   const { cookieId, sessions } = session;
+  const call = actingAs ? `${name} ${actingAs}` : name;
   if (!cookieId) return undefined;
   const form = session.form();
   if (!form) return undefined;

@@ -4,6 +4,7 @@
 const { createHash } = require('node:crypto');
 const { monotonicNow, realNow } = require('../clock');
 const { CloakroomError, counted, record } = require('../link');
+const { ACTING_AS, LABEL } = require('./meta');
 const { State, liveState } = require('./state');
 
 /** @typedef {Map<string, string>} Fields */
@@ -13,8 +14,8 @@ const { State, liveState } = require('./state');
  */
 /** @typedef {Record<string, any>} Data */
 /**
- * @typedef {{user: string, version: string, handle: string, fields: Fields, updated?: string[]}}
- *   Found A reply to SESSION.GET.
+ * @typedef {Pick<import('./state').Stored, 'user' | 'handle' | 'fields' | 'updated' | 'actingAs'
+ *   | 'label' | 'unextendedMs'> & {version: string}} Found A reply to SESSION.GET.
  */
 /**
  * @typedef {object} Undo
@@ -139,25 +140,38 @@ function hiddenFields(fields, id, isFollowed) {
     .map(([name, json]) => [name, json ?? undefined]));
 }
 
+/** Interprets the reply to WITHTTL. @param {unknown} ttl @param {unknown} quiet */
+const unextendedMsOf = (ttl, quiet) => (Number(quiet) === 0 ? Number(ttl) : undefined);
+
 /**
  * Parses a reply to `GET ... JOINED`.
- * @param {string | string[]} reply @returns {Found}
+ * @param {string | string[]} reply @param {boolean} [hasTtl] @returns {Found}
  */
-function parseJoined(reply) {
+function parseJoined(reply, hasTtl) {
   const items = typeof reply === 'string' ? reply.slice(1).split(reply[0]) : reply;
-  const [user, version, handle, metaCount] = items;
+  const [user, version, handle] = items;
+  const metaAt = hasTtl ? 6 : 4;
+  const fieldsAt = metaAt + 2 * Number(items[metaAt - 1]);
+  let actingAs, label;
+  for (let i = metaAt; i < fieldsAt; i += 2) {
+    if (items[i] === ACTING_AS) actingAs = items[i + 1];
+    else if (items[i] === LABEL) label = items[i + 1];
+  }
   /** @type {Fields} */
   const fields = new Map();
-  for (let i = 4 + 2 * Number(metaCount); i < items.length; i += 2) {
-    fields.set(items[i], items[i + 1]);
-  }
-  return { user, version, handle, fields };
+  for (let i = fieldsAt; i < items.length; i += 2) fields.set(items[i], items[i + 1]);
+  const unextendedMs = hasTtl ? unextendedMsOf(items[3], items[4]) : undefined;
+  return { user, version, handle, fields, actingAs, label, unextendedMs };
 }
 
 /** Parses a full reply to `GET`. @param {unknown} reply @returns {Found} */
 function parseFull(reply) {
-  const { user, version, handle, fields, updated } = record(reply);
-  return { user, version, handle, fields: fieldsOf(fields), updated };
+  const { user, version, handle, meta, fields, updated, ttl, quiet } = record(reply);
+  const { [ACTING_AS]: actingAs, [LABEL]: label } = record(meta);
+  const unextendedMs = unextendedMsOf(ttl, quiet);
+  return {
+    user, version, handle, fields: fieldsOf(fields), updated, actingAs, label, unextendedMs,
+  };
 }
 
 /**
@@ -167,9 +181,9 @@ function parseFull(reply) {
  *   otherwise stays hidden like the other private fields
  * @returns {import('./state').Stored}
  */
-function viewOf({ user, handle, updated, fields: all, version: given }, id, isFollowed,
-  lifetimeIn) {
-  const version = Number(given);
+function viewOf(found, id, isFollowed, lifetimeIn) {
+  const { user, handle, updated, actingAs, label, unextendedMs, fields: all } = found;
+  const version = Number(found.version);
   if (!version || typeof user !== 'string') throw new Error('unexpected reply to SESSION.GET');
   if (isShutOut(all, id, isFollowed)) throw new CloakroomError('REPLACED 0');
   const newest = all.get(NEWEST);
@@ -181,7 +195,10 @@ function viewOf({ user, handle, updated, fields: all, version: given }, id, isFo
   for (const name of PRIVATE) fields.delete(name);
   if (lifetime) fields.set(LIFETIME, lifetime);
   const readAt = monotonicNow();
-  return { state, id, user, handle, version, seen: version, readAt, fields, newest, undo, updated };
+  return {
+    state, id, user, handle, version, seen: version, readAt, fields, newest, undo, updated,
+    actingAs, label, unextendedMs,
+  };
 }
 
 /** @param {Fields} from @param {Fields} to */

@@ -3,6 +3,8 @@
 //   2. `joinDuplicate` continues in the session that a duplicate login has just stored.
 //   3. `startNewSession` stores the login in a new session.
 //
+// The start and the end of an impersonation are no login, but use the first two steps.
+//
 // If a reply is lost, `Commands.call` repeats the command with the same new id. If that fails too,
 // `failWithValidId` in failures.js decides which cookie the browser gets, and no other step runs.
 'use strict';
@@ -10,10 +12,11 @@ const { monotonicNow } = require('../clock');
 const { newId, placeholderId } = require('../ids');
 const { invariant } = require('../invariant');
 const { hasCode, noSession } = require('../link');
-const { rotateForLogin } = require('./changes');
+const { rotateForImpersonation, rotateForLogin } = require('./changes');
 const { create } = require('./create');
 const { derivedIdOf, joinDuplicate } = require('./duplicate-login');
 const { markAnonymousLogin } = require('./login-marker');
+const { Reason } = require('./reasons');
 const { JUST_REPLACED_MS } = require('./state');
 
 /** @import { Arg } from '../link' */
@@ -22,8 +25,9 @@ const { JUST_REPLACED_MS } = require('./state');
 
 /**
  * @typedef {object} Attempt
- * @property {'login' | 'reauth'} call
+ * @property {'login' | 'reauth' | 'impersonate'} call
  * @property {string} user
+ * @property {string} [actingAs] whom the user impersonates from now on, if anybody
  * @property {string} [id] the new id, if the caller has chosen it. There is then no derived id.
  * @property {Arg[]} [options] for the rotation of an existing session
  */
@@ -41,9 +45,11 @@ const Previous = Object.freeze({
 /** @param {Session} session @param {Attempt} attempt */
 async function logIn(session, attempt) {
   const { call, user } = attempt;
+  const found = call === 'login' ? await session.findLabel(user) : '';
+  session.loginLabel = found || (user === session.user && session.stored.label) || '';
   // Of a cookie with two ids, find the one that a duplicate login would derive its id from.
   if (session.cookieIds.length > 1) await session.checkPlaceholders();
-  const derivedId = attempt.id ? undefined : derivedIdOf(session, user, call);
+  const derivedId = attempt.id ? undefined : derivedIdOf(session, attempt);
   if (session.hasLateSession) await logInLatePage(session, attempt, derivedId);
   else await storeLogin(session, attempt, derivedId);
 }
@@ -97,19 +103,24 @@ async function rotateSession(session, attempt, derivedId) {
   }
 }
 
+/** @param {Session} session @param {Attempt & {id: string, isDerived?: boolean}} attempt */
+function rotate(session, attempt) {
+  if (attempt.call === 'impersonate') return rotateForImpersonation(session, attempt);
+  return rotateForLogin(session, attempt);
+}
+
 /** Rotates to an id that no other request knows. @param {Session} session
  * @param {Attempt} attempt */
-function rotateToOwnId(session, { user, id, options }) {
-  return rotateForLogin(session, { user, id: id ?? newId(user), options });
+function rotateToOwnId(session, attempt) {
+  return rotate(session, { ...attempt, id: attempt.id ?? newId(attempt.user) });
 }
 
 /** @param {Session} session @param {Attempt} attempt @param {string} derivedId */
 async function rotateToDerivedId(session, attempt, derivedId) {
-  const { user, options } = attempt;
   try {
     // A server before 0.6.0 would take a duplicate login for a retry, and drop its changes.
     await session.sessions.features.overlaps.use(
-      () => rotateForLogin(session, { user, id: derivedId, options, isDerived: true }),
+      () => rotate(session, { ...attempt, id: derivedId, isDerived: true }),
       () => rotateToOwnId(session, attempt));
   } catch (error) {
     if (!hasCode(error, 'EXISTS')) throw error;
@@ -122,6 +133,7 @@ async function rotateToDerivedId(session, attempt, derivedId) {
  * @param {Session} session @param {Attempt} attempt
  */
 async function mayStartNewSession(session, { call }) {
+  if (call === 'impersonate') return false;
   // A new session would be unbound, and the application may not have checked a password.
   if (session.user && session.device?.cookie) return false;
   if (call === 'login') return true;
@@ -141,7 +153,8 @@ async function startNewSession(session, { user, id = newId(user) }, derivedId) {
   const kind = classifyPrevious(session, stillLoggedIn);
   // Another request may have renewed this user's session. It would stay as a second device, and
   // could keep the new one out by the session limit. So it is ended first.
-  if (previous.user === user) await session.end();
+  const hasEndedOwn = previous.user === user && await session.end();
+  if (hasEndedOwn) await session.sessions.explain(previous.id, Reason.NEW_LOGIN);
   try {
     if (kind === Previous.NONE) await create(session, { user, id });
     else await replaceCookieSession(session, kind, { user, id, derivedId });
@@ -192,7 +205,7 @@ async function rotatePlaceholder(session, user, id) {
   const { cookieId, sessions } = session;
   invariant(cookieId, 'a placeholder belongs to a cookie id');
   const placeholder = placeholderId(cookieId);
-  const rotate = async () => {
+  const rotateIfUnused = async () => {
     // Ask first, because a PUT of a replaced id would count as token reuse.
     const replaced = await sessions.replacementOf(placeholder);
     if (replaced) return false;
@@ -201,7 +214,7 @@ async function rotatePlaceholder(session, user, id) {
     return true;
   };
   try {
-    return await sessions.features.overlaps.use(rotate, async () => false);
+    return await sessions.features.overlaps.use(rotateIfUnused, async () => false);
   } catch (error) {
     const hasTakenEffect = session.id === id;
     const isUnavailable = hasCode(error, 'NOSESSION', 'REPLACED', 'EXISTS', 'QUOTA');
@@ -217,7 +230,9 @@ async function rotatePlaceholder(session, user, id) {
 async function endPreviousSession(session, previous, user) {
   const wasOtherUsers = previous.user !== '' && previous.user !== user;
   const isNewStored = session.id !== previous.id;
-  if (wasOtherUsers && isNewStored) await session.sessions.destroyOwn(previous.id);
+  if (!wasOtherUsers || !isNewStored) return;
+  const wasLive = await session.sessions.destroyOwn(previous.id);
+  if (wasLive) await session.sessions.explain(previous.id, Reason.NEW_LOGIN);
 }
 
 /**
@@ -235,6 +250,7 @@ async function logInDevice(session, attempt) {
     const refusedUser = await sessions.userOf(refusedId);
     if (refusedUser !== attempt.user) throw error;
     await sessions.destroy(refusedId);
+    await sessions.explain(refusedId, Reason.NEW_LOGIN);
     await logIn(session, attempt);
   } finally {
     if (session.cookie !== cookie) {

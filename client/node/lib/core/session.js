@@ -12,16 +12,18 @@ const { ConcurrentChanges } = require('./concurrent-changes');
 const { increment } = require('./counter');
 const { create } = require('./create');
 const { changedNames, decode, encode, withChanges } = require('./fields');
+const { shownUserOf } = require('./impersonator');
 const { logIn, logInDevice } = require('./login');
 const { checkLoginMarker } = require('./login-marker');
 const { discard, end, logOutDevice, removeUser } = require('./logout');
+const { Reason } = require('./reasons');
 const { checkForRenewal, dropExpiredUndo, renew } = require('./renewal');
 const { CookieSession, State, isRecent, notStored } = require('./state');
 const { idleOption } = require('./timeouts');
 const { showChanges } = require('./update-all');
 
 /** @import { Arg } from '../link' */
-/** @import { Changes, Data } from './fields' */
+/** @import { Data } from './fields' */
 /** @import { Purpose, Sessions } from './sessions' */
 /** @import { Stored } from './state' */
 
@@ -30,6 +32,12 @@ const COOKIE_IN_TRANSIT_MS = 30000;
 class Session {
   /** Returns the metadata for the device list. @type {() => import('../../core').Meta} */
   meta = () => ({});
+  /** Returns the label of a user who logs in. @type {(user: string) => Promise<string>} */
+  findLabel = async () => '';
+  /** The label that the running login stores. */
+  loginLabel = '';
+  /** Whether the request was known to be passive when it read the session. */
+  isPassive = false;
   /**
    * Describes the request, so that a login can derive its id.
    * @type {() => import('./duplicate-login').Form | void}
@@ -100,8 +108,19 @@ class Session {
     return this.cookieIds.at(-1) ?? '';
   }
 
+  /** The session's owner, even while he impersonates another user. */
   get user() {
     return this.stored.user;
+  }
+
+  /** The user whom the owner impersonates, or empty. */
+  get actingAs() {
+    return (this.user && this.stored.actingAs) || '';
+  }
+
+  /** The user whom the application sees, and on whose devices the device calls act. */
+  get shownUser() {
+    return shownUserOf(this);
   }
 
   get replaced() {
@@ -232,9 +251,17 @@ class Session {
 
   /**
    * Applies the request's own `updateAllDevices`, and lets it write those keys again.
-   * @param {Changes} changes @param {...Data} copies other copies of the data to update
+   * @param {import('./update-all').Update} update
+   * @param {...Data} copies other copies of the data to update
    */
-  async applyOwnUpdate(changes, ...copies) {
+  async applyOwnUpdate(update, ...copies) {
+    if (this.actingAs && update.user === this.actingAs) {
+      // This session is none of the customer's, so the request stores the changes as its own.
+      const values = decode(withChanges(new Map(), update.changes));
+      for (const data of copies) showChanges(data, update.changes, values);
+    }
+    if (!this.user || update.user !== this.user) return;
+    const changes = this.actingAs ? update.removals : update.changes;
     this.stored.fields = withChanges(this.stored.fields, changes);
     for (const data of [this.data, ...copies]) showChanges(data, changes, this.storedData());
     await this.catchUp();
@@ -305,7 +332,21 @@ class Session {
    */
   reauth(id) {
     invariant(this.user, 'only a logged-in session is reauthenticated');
+    // The password is not the impersonator's, so only the id changes.
+    if (this.actingAs) return this.impersonate(this.actingAs, id);
     return logIn(this, { call: 'reauth', user: this.user, id });
+  }
+
+  /**
+   * Lets the owner act as another user, under a new id. Fails with NOSESSION if his login has
+   * ended.
+   * @param {string} user the owner himself, to end the impersonation
+   * @param {string} [id] the new id, if it is already decided
+   */
+  impersonate(user, id) {
+    invariant(this.user, 'only a logged-in session impersonates');
+    const actingAs = user === this.user ? '' : user;
+    return logIn(this, { call: 'impersonate', user: this.user, actingAs, id });
   }
 
   /**
@@ -358,15 +399,17 @@ class Session {
   /** Lists the user's sessions, and marks the request's own session as `current`. */
   async devices() {
     const own = await this.handle();
-    const devices = await this.sessions.devices(this.user);
+    const devices = await this.sessions.devices(this.shownUser);
     return devices.map((device) => ({ ...device, current: device.handle === own }));
   }
 
-  async endOtherDevices() {
+  /** @param {string} reason */
+  async endOtherDevices(reason = Reason.OTHER_DEVICES) {
     if (!this.user) return 0;
+    if (this.actingAs) return this.sessions.endAll(this.actingAs, undefined, this.scope, reason);
     const handle = await this.handle();
     if (!handle) throw noSession();
-    return this.sessions.endOthers(this.user, { handle, id: this.id }, this.scope);
+    return this.sessions.endOthers(this.user, { handle, id: this.id }, this.scope, reason);
   }
 
   /** @param {string} key @param {number} by */
@@ -410,7 +453,8 @@ class Session {
 
   /** Reads the stored session, or returns undefined if its id is no longer valid. */
   read() {
-    return this.sessions.find(this.id, this.hasSocketAccess ? this.socketPurpose : 'page');
+    if (this.hasSocketAccess) return this.sessions.find(this.id, this.socketPurpose);
+    return this.sessions.find(this.id, this.isPassive ? 'passive' : 'page');
   }
 }
 

@@ -5,6 +5,8 @@ const { idsOf, tokenOf } = require('../ids');
 const { hasCode, option, pages, record, unless } = require('../link');
 const { Commands } = require('./commands');
 const { hasTag, parseFull, parseJoined, viewOf } = require('./fields');
+const { ACTING_AS } = require('./meta');
+const { Reason } = require('./reasons');
 const { asOwnRevocation, currentScope, trackRequests } = require('./scope');
 const { Session } = require('./session');
 const { CookieSession } = require('./state');
@@ -29,21 +31,25 @@ const { idleOption } = require('./timeouts');
  */
 
 /**
- * @typedef {'page' | 'unknown' | 'socket' | 'reload' | 'outdated' | 'noTouch'} Purpose Why a
- *   session is read. An `unknown` request may be a page or a socket. A socket rereads its session
- *   with `reload`, or with `outdated` if it opened with a superseded id. `noTouch` is for the
- *   store's own checks, which neither extend the session nor count as token reuse.
+ * @typedef {keyof typeof READ_OPTIONS} Purpose Why a session is read. An `unknown` request may be a
+ *   page or a socket. An `undecided` one may also turn out to be `passive`, so the caller must see
+ *   to the extension, with extension.js. A socket rereads its session with `reload`, or with
+ *   `outdated` if it opened with a superseded id. `noTouch` is for the store's own checks, which
+ *   neither extend the session nor count as token reuse.
  */
 
 // The SESSION.GET options for each kind of read.
 const READ_OPTIONS = {
   page: ['NOREUSE'],
   unknown: ['NOREUSE'],
+  undecided: ['NOREUSE'],
+  passive: ['NOTOUCH', 'NOREUSE'],
   socket: ['NOTOUCH', 'NOREUSE'],
   reload: ['NOTOUCH', 'FOLLOW'],
   outdated: ['NOTOUCH', 'NOREUSE'],
   noTouch: ['NOTOUCH', 'NOREUSE'],
 };
+const LEAVE_EXTENSION = ['NOEXTEND', 'WITHTTL'];
 
 /** @param {string} id @param {unknown} error rethrown unless it is REPLACED */
 function replacementIn(id, error) {
@@ -60,13 +66,16 @@ function loginOf(reply, time) {
   const addresses = Object.entries(record(login.addresses))
     .map(([address, seen]) => ({ address, seen: new Date(Number(seen)) }));
   const bound = Number(login.bound) === 1;
-  return { handle: login.handle, agent, ip, meta, bound, addresses, ...Object.fromEntries(dates) };
+  const actingAs = meta[ACTING_AS] || null;
+  return {
+    handle: login.handle, agent, ip, meta, bound, addresses, actingAs, ...Object.fromEntries(dates),
+  };
 }
 
 /** @param {any} reply @returns {api.EndedLogin} */
 function endedOf(reply) {
-  const { user, reason, by } = record(reply);
-  return { ...loginOf(reply, 'ended'), user, reason, by };
+  const { user, reason, by, detail = null } = record(reply);
+  return { ...loginOf(reply, 'ended'), user, reason, by, detail };
 }
 
 /**
@@ -128,7 +137,7 @@ class Sessions extends Commands {
     const session = this.blank();
     session.cookieIds = replaced ? [replaced.id] : ids;
     session.stored.replaced = replaced;
-    if (purpose === 'page') await session.reportReuse();
+    if (purpose === 'page' || purpose === 'passive') await session.reportReuse();
     return session;
   }
 
@@ -153,6 +162,15 @@ class Sessions extends Commands {
   }
 
   /**
+   * Returns a session's meta, without extending it. It is empty if there is no session.
+   * @param {string} id @returns {Promise<Record<string, string>>}
+   */
+  async metaOf(id) {
+    const { meta } = await this.peek(id, 'NOTOUCH');
+    return record(meta);
+  }
+
+  /**
    * Finds out whether a login or renewal has invalidated an id, and its session lives on.
    * @param {string} id @returns {Promise<Replacement | undefined>}
    */
@@ -172,22 +190,25 @@ class Sessions extends Commands {
    * @returns {Promise<Stored | undefined>}
    */
   read(id, purpose = 'page', check = []) {
-    return this.features.oldIds.use(
-      () => this.#readJoined(id, purpose, check), () => this.#readFull(id, purpose, check));
+    const { oldIds, ttl } = this.features;
+    const send = (/** @type {Arg[]} */ timing) => oldIds.use(
+      () => this.#readJoined(id, purpose, [...check, ...timing], timing.length > 0),
+      () => this.#readFull(id, purpose, check));
+    return purpose === 'undecided' ? ttl.optional(LEAVE_EXTENSION, send) : send([]);
   }
 
   /**
    * Reads a session as a single string, which clients parse fastest.
-   * @param {string} id @param {Purpose} purpose @param {Arg[]} check
+   * @param {string} id @param {Purpose} purpose @param {Arg[]} more @param {boolean} hasTtl
    */
-  async #readJoined(id, purpose, check) {
+  async #readJoined(id, purpose, more, hasTtl) {
     const token = tokenOf(id);
-    const args = [token, 'JOINED', ...READ_OPTIONS[purpose], ...check, 'NS', this.namespace];
+    const args = [token, 'JOINED', ...READ_OPTIONS[purpose], ...more, 'NS', this.namespace];
     const reply = await this.call('GET', token, args, (found) => hasTag(found, id));
     if (reply === null) return undefined;
     // The client decodes replies as UTF-8, which only an ASCII separator survives.
-    if (typeof reply === 'string' && reply[0] > '\x7f') return this.#readFull(id, purpose, check);
-    return viewOf(parseJoined(reply), id, purpose === 'reload', this.lifetimeIn);
+    if (typeof reply === 'string' && reply[0] > '\x7f') return this.#readFull(id, purpose, more);
+    return viewOf(parseJoined(reply, hasTtl), id, purpose === 'reload', this.lifetimeIn);
   }
 
   /** Like `read`, but a replaced id has no session. @param {string} id @param {Purpose} purpose */
@@ -240,6 +261,15 @@ class Sessions extends Commands {
     return Number(count) > 0;
   }
 
+  /**
+   * Tells the history that the store, and not its user, has logged a session out. Never rejects.
+   * @param {string} id @param {string} reason
+   */
+  async explain(id, reason) {
+    const send = () => this.onToken('EXPLAIN', id, reason);
+    await this.features.explain.use(send, async () => {}).catch(() => {});
+  }
+
   /** @param {string} user @param {string} [currentId] @returns {Promise<api.Device[]>} */
   async devices(user, currentId) {
     if (!user) return [];
@@ -266,10 +296,19 @@ class Sessions extends Commands {
     return this.inNamespace('UPDATE', user, ...args).then(Number, explainUnavailable);
   }
 
-  /** @param {string} user @param {string} handle */
-  async endDevice(user, handle) {
+  /**
+   * Sends SESSION.REVOKE, with its reason if the server takes one.
+   * @param {string} user @param {string} reason @param {...Arg} args
+   */
+  revoke(user, reason, ...args) {
+    return this.features.reason.optional(['REASON', reason], (given) => (
+      this.inNamespace('REVOKE', user, ...args, ...given)));
+  }
+
+  /** @param {string} user @param {string} handle @param {string} reason */
+  async endDevice(user, handle, reason = Reason.DEVICE) {
     if (user === '') return false;
-    const count = await this.inNamespace('REVOKE', user, 'HANDLE', 1, handle);
+    const count = await this.revoke(user, reason, 'HANDLE', 1, handle);
     return Number(count) > 0;
   }
 
@@ -279,7 +318,7 @@ class Sessions extends Commands {
    */
   async logOutHandle(user, handle) {
     const count = await this.features.oldIds.optional(['NOSYNC'], (noSync) => (
-      this.inNamespace('REVOKE', user, 'HANDLE', 1, handle, ...noSync)));
+      this.revoke(user, Reason.SOCKET, 'HANDLE', 1, handle, ...noSync)));
     return Number(count) > 0;
   }
 
@@ -288,15 +327,16 @@ class Sessions extends Commands {
    * @param {string} user
    * @param {string} [exceptId]
    * @param {Scope} [scope] the caller's request context
+   * @param {string} reason
    */
-  async endAll(user, exceptId, scope) {
+  async endAll(user, exceptId, scope, reason = Reason.EVERYWHERE) {
     if (!user) return 0;
     // If the request is revoking its own session, fetch concurrent changes first. Otherwise a later
     // login in this request would copy stale data into the new session.
     const own = scope ? undefined : currentScope()?.session;
     if (own?.user === user) await own.fetchConcurrentChanges();
     const except = option('EXCEPT', exceptId && tokenOf(exceptId));
-    const revoking = this.inNamespace('REVOKE', user, 'ALL', ...except);
+    const revoking = this.revoke(user, reason, 'ALL', ...except);
     return Number(await asOwnRevocation(revoking, this.namespace, user, scope));
   }
 
@@ -308,11 +348,11 @@ class Sessions extends Commands {
   /**
    * Ends all of the user's sessions but one, even if that one has got a new id meanwhile.
    * @param {string} user @param {{handle: string, id: string}} spared
-   * @param {Scope} [scope] the caller's request context
+   * @param {Scope | undefined} scope the caller's request context @param {string} reason
    */
-  endOthers(user, { handle, id }, scope) {
+  endOthers(user, { handle, id }, scope, reason) {
     const revoking = this.features.oldIds.use(
-      () => this.inNamespace('REVOKE', user, 'ALL', 'EXCEPTHANDLE', handle),
+      () => this.revoke(user, reason, 'ALL', 'EXCEPTHANDLE', handle),
       () => revokeExceptId(this, user, id));
     return asOwnRevocation(revoking.then(Number), this.namespace, user, scope);
   }

@@ -52,6 +52,10 @@ const CookieSession = Object.freeze({ NONE: 'none', ANONYMOUS: 'anonymous', USER
  * @property {boolean} [isBehind] whether `fields` and `undo` may be missing concurrent writes made
  *   before `version`
  * @property {string[]} [updated] the fields that SESSION.UPDATE has changed, if the read asked
+ * @property {string} [actingAs] the meta ACTING_AS
+ * @property {string} [label] the meta LABEL
+ * @property {number} [unextendedMs] how long the session had left, if its read has left a due
+ *   extension to the store
  */
 
 /** @returns {Stored} */

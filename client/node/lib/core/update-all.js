@@ -4,6 +4,7 @@ const { CloakroomError, hasCode, pages, record } = require('../link');
 const {
   PRIVATE, UNDO, WHOLE, changeOptions, decode, encode, fieldsOf, undoWith, withChanges,
 } = require('./fields');
+const { ACTING_AS } = require('./meta');
 const { keyChangingUser } = require('./users');
 
 /** @import { Changes, Data, Fields } from './fields' */
@@ -11,9 +12,17 @@ const { keyChangingUser } = require('./users');
 
 /**
  * @typedef {object} Format Describes how a store encodes its sessions.
- * @property {string[]} reserved the session keys that the framework reserves
+ * @property {unknown[]} reserved the session keys that the framework reserves
  * @property {(data: Data) => unknown} [userOf]
  * @property {{encode(data: Data): Fields, decode(fields: Fields): Data | Promise<Data>}} [codec]
+ */
+
+/**
+ * @typedef {object} Update What `updateAll` has done.
+ * @property {string} user
+ * @property {number} count how many sessions it has reached
+ * @property {Changes} changes
+ * @property {Changes} removals its changes to a session in which the user impersonates somebody
  */
 
 const PAGE_SIZE = 1000;
@@ -26,7 +35,7 @@ const storedWhole = () => new CloakroomError('STOREDWHOLE updateAllDevices canno
   + 'that is stored whole: the serializer must write a compact JSON object with the same keys');
 
 /** Throws unless the key can get the value. @param {unknown} key @param {unknown} value
- * @param {string[]} reserved */
+ * @param {unknown[]} reserved */
 function checkKey(key, value, reserved) {
   if (typeof key !== 'string') throw refusal(String(key), 'a key must be a string');
   if (PRIVATE.has(key) || reserved.includes(key)) throw refusal(key, 'the key is reserved');
@@ -34,7 +43,7 @@ function checkKey(key, value, reserved) {
 }
 
 /** The new value of each key; undefined removes it.
- * @param {any} set @param {unknown} remove @param {string[]} reserved */
+ * @param {any} set @param {unknown} remove @param {unknown[]} reserved */
 function parseArguments(set, remove, reserved) {
   if (typeof set !== 'object' || Array.isArray(set) || !Array.isArray(remove)) {
     throw new TypeError('updateAllDevices takes an object to set, and an array of keys to remove');
@@ -119,6 +128,43 @@ async function changesFor({ userOf, codec = { encode, decode } }, user, values, 
 }
 
 /**
+ * Returns the changes for a session in which the user impersonates somebody. A key may be meant for
+ * either of the two, so it gets no value. Keys that hold the user stay.
+ * @param {Format} format @param {string[]} keys @param {Record<string, any>} found
+ * @returns {Promise<Changes>}
+ */
+async function removalsFor({ userOf, codec = { encode, decode } }, keys, { user, fields }) {
+  const before = await decodeStored(codec, fieldsOf(fields));
+  const removed = keys.filter((key) => keyChangingUser(userOf, user, [key], before, {}) !== key);
+  return new Map(removed.map((key) => [key, undefined]));
+}
+
+/** @param {Record<string, any>} found */
+const isImpersonating = ({ meta }) => Boolean(record(meta)[ACTING_AS]);
+
+/**
+ * Updates the sessions one by one, because they need different changes. It lists them again, until
+ * no session has appeared meanwhile. Resolves to how many it has reached.
+ * @param {Sessions} sessions @param {string} user
+ * @param {(found: Record<string, any>) => Promise<Changes>} changesOf
+ */
+async function updateEach(sessions, user, changesOf) {
+  const done = new Set();
+  let count = 0;
+  for (let listing = 0, before = -1; listing < LISTINGS_MAX && before < done.size; listing++) {
+    before = done.size;
+    for await (const found of sessionsOf(sessions, user)) {
+      if (done.has(found.handle)) continue;
+      done.add(found.handle);
+      const options = changeOptions([...await changesOf(found)]);
+      if (!options.length) continue;
+      count += await sessions.updateDevices(user, 'HANDLE', found.handle, ...options);
+    }
+  }
+  return count;
+}
+
+/**
  * Makes an update visible to requests that still use a replaced session id in its grace period.
  * @param {Sessions} sessions @param {Record<string, any> | undefined} found
  * @param {Changes} changes
@@ -141,20 +187,25 @@ async function updateOldIds(sessions, found, changes) {
 
 /** @param {Sessions} sessions @param {Format} format @param {string} user
  * @param {unknown} set @param {unknown} remove
- * @returns {Promise<{count: number, changes: Changes}>} */
+ * @returns {Promise<Update>} */
 async function updateAll(sessions, format, user, set = {}, remove = []) {
   const values = parseArguments(set, remove, format.reserved);
-  if (!user || !values.size) return { count: 0, changes: new Map() };
-  let changes;
-  for await (const { fields } of sessionsOf(sessions, user)) {
-    changes = await changesFor(format, user, values, fieldsOf(fields));
-  }
-  if (!changes) changes = await changesFor(format, user, values);
-  const count = await sessions.updateDevices(user, 'ALL', ...changeOptions([...changes]));
+  if (!user || !values.size) return { user, count: 0, changes: new Map(), removals: new Map() };
+  const keys = [...values.keys()];
+  let checked, removals;
   for await (const found of sessionsOf(sessions, user)) {
-    await updateOldIds(sessions, found, changes);
+    if (isImpersonating(found)) removals = await removalsFor(format, keys, found);
+    else checked = await changesFor(format, user, values, fieldsOf(found.fields));
   }
-  return { count, changes };
+  const changes = checked ?? await changesFor(format, user, values);
+  const changesOf = async (/** @type {Record<string, any>} */ found) => (
+    isImpersonating(found) ? removalsFor(format, keys, found) : changes);
+  const count = removals ? await updateEach(sessions, user, changesOf)
+    : await sessions.updateDevices(user, 'ALL', ...changeOptions([...changes]));
+  for await (const found of sessionsOf(sessions, user)) {
+    await updateOldIds(sessions, found, await changesOf(found));
+  }
+  return { user, count, changes, removals: removals ?? new Map() };
 }
 
 /**

@@ -57,9 +57,9 @@ function keysOfOtherUser(data, userOf, user) {
 }
 
 /** Hides session keys that identify a user who is not logged in on the server.
- * @param {Session} session @param {UserOf} userOf */
-function hideFalseUser(session, userOf) {
-  for (const key of keysOfOtherUser(session.data, userOf, session.user)) session.ignore(key);
+ * @param {Session} session @param {UserOf} userOf @param {string} user whom the data may name */
+function hideFalseUser(session, userOf, user) {
+  for (const key of keysOfOtherUser(session.data, userOf, user)) session.ignore(key);
 }
 
 /** @param {(data: Data) => unknown} find @param {Data} data */

@@ -123,7 +123,7 @@ class Write {
    * Makes the written session the request's stored one.
    * @param {Omit<Stored, 'user' | 'fields' | 'seen'>} result what depends on the kind of write
    */
-  finish({ state, id, handle, unconfirmedId, version, readAt, newest }) {
+  finish({ state, id, handle, unconfirmedId, version, readAt, newest, actingAs, label }) {
     const { old } = this;
     const othersHaveWritten = version > old.version + 1;
     this.#session.stored = {
@@ -132,6 +132,8 @@ class Write {
       fields: this.#fields,
       undo: this.#undo,
       seen: old.seen,
+      actingAs: actingAs ?? old.actingAs,
+      label: label ?? old.label,
       isBehind: old.isBehind || this.#isCorrected || othersHaveWritten,
     };
     this.#session.lacksMeta = false;

@@ -15,10 +15,11 @@ const REQUEST_MS_MAX = 3600000;
  * Extends the session periodically until the response is sent.
  * @param {import('./records').Records} records @param {import('./records').Read} read
  * @param {import('node:http').ServerResponse | undefined} res
- * @param {{touches: boolean}} options whether read-only requests extend the session
+ * @param {{touches: boolean, isPassive: () => boolean}} request `touches` says whether it extends
+ *   the session at its end even if it only reads
  */
-function keepAlive({ sessions, followsCookie }, read, res, { touches }) {
-  const { id, handle, idle, expires, quietUntil = 0 } = read;
+function keepAlive({ sessions, followsCookie }, read, res, { touches, isPassive }) {
+  const { id, handle, idle, expires, ttlMs } = read;
   if (!res?.once || res.headersSent || !handle || !idle) return;
   const idleMs = idle * 1000;
   /** @type {NodeJS.Timeout | undefined} */
@@ -27,13 +28,12 @@ function keepAlive({ sessions, followsCookie }, read, res, { touches }) {
     if (ms > REQUEST_MS_MAX) return;
     if (!timer) onClose(res, () => clearTimeout(timer));
     const stepIfOpen = () => {
-      if (!res.headersSent && !res.destroyed) step();
+      if (!res.headersSent && !res.destroyed && !isPassive()) step();
     };
-    timer = setTimeout(stepIfOpen, Math.max(ms, QUICK_REQUEST_MS)).unref();
+    timer = setTimeout(stepIfOpen, Math.max(ms, touches ? 0 : QUICK_REQUEST_MS)).unref();
   };
 
-  // Extends the session now, so that a short request can skip its final `touch`. Errors are
-  // ignored, because the request's own commands will report an outage.
+  // Errors are ignored, because the request's own commands will report an outage.
   function extend() {
     read.quietUntil = monotonicNow() + Math.min(idleMs / 20, QUIET_MS_MAX);
     sessions.onId('SAVE', keyOf(id), ['IFHANDLE', String(handle)])
@@ -44,13 +44,15 @@ function keepAlive({ sessions, followsCookie }, read, res, { touches }) {
   function askDeadline() {
     sessions.onToken('GET', keyOf(id), 'NODATA', 'NOTOUCH', 'NOREUSE').then((reply) => {
       if (!reply || res?.headersSent) return;
-      later(extend, record(reply).deadline - realNow() - MARGIN_MS);
+      const leftMs = record(reply).deadline - realNow();
+      later(extend, touches ? leftMs / 2 : leftMs - MARGIN_MS);
     }, () => {});
   }
 
-  if (quietUntil > read.time) later(extend, idleMs / 2); // The session was just extended.
-  else if (touches) extend();
-  else if (expires && followsCookie) later(extend, expires - Date.now() - MARGIN_MS);
+  // The extension waits as long as it safely can, because the request may turn out to be passive.
+  if (Number(read.quietUntil) > read.time) later(extend, idleMs / 2); // It was just extended.
+  else if (touches && ttlMs !== undefined) later(extend, ttlMs / 2);
+  else if (!touches && expires && followsCookie) later(extend, expires - Date.now() - MARGIN_MS);
   else later(askDeadline, 0);
 }
 

@@ -3,6 +3,9 @@
 'use strict';
 const { monotonicNow } = require('../clock');
 const { NEWEST, UNDO, WHOLE, changeOptions, changedNames, encode } = require('../core/fields');
+const { Impersonator } = require('../core/impersonator');
+const { ACTING_AS, LABEL, labelFinder, metaOption } = require('../core/meta');
+const { runningScope } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
 const { callUser } = require('../core/users');
 const { OldKeys } = require('../express/old-keys');
@@ -18,12 +21,16 @@ const { counted, option } = require('../link');
  * @property {string} id
  * @property {string} [handle] the session handle, or undefined if no session was found
  * @property {string} user the user id recorded on the server
+ * @property {string} [actingAs] whom that user impersonates, according to the data
+ * @property {unknown} [marker] the value of the impersonator's key
  * @property {Fields} fields
+ * @property {object} [ownData] the result of `ownDataOf`, if a serializer hides it in the fields
  * @property {number} [seen] the version that was read, if the store protects updates
  * @property {string[]} [updated] the fields that SESSION.UPDATE has changed since an earlier read
  * @property {number} time when the snapshot was taken, on the monotonic clock
  * @property {number} serial a sequence number that increases with each read or write
  * @property {number} [idle] the idle timeout in seconds
+ * @property {number} [ttlMs] how long the session had left, if the server has said so
  * @property {number} [quietUntil] the time until which a touch would have no effect
  * @property {number} [expires] the stored cookie's expiry time, in Unix milliseconds
  * @property {boolean} [isManaged] whether the session comes from the managed store, which omits
@@ -104,6 +111,9 @@ class Records {
       this.oldKeys = new OldKeys({ serializer, prefix, ...takeOver }, this.sessions, options);
     }
     this.hasUser = options.user !== undefined;
+    this.hasLabel = options.label !== undefined;
+    this.labelOf = labelFinder(options);
+    this.impersonator = new Impersonator(options.impersonator);
     /** Whether saving a session sets its TTL from the cookie's `expires`. */
     this.followsCookie = typeof options.ttl !== 'function';
   }
@@ -125,6 +135,35 @@ class Records {
    */
   decode(fields) {
     return this.#serializer.parse(textOf(fields));
+  }
+
+  /** Returns a copy of the application's keys, without the framework's. @param {any} session */
+  ownDataOf(session) {
+    return JSON.parse(JSON.stringify({ ...session, cookie: undefined, [METADATA]: undefined }));
+  }
+
+  /** Returns the same for the session of a snapshot. @param {Read} [read] */
+  ownDataIn(read) {
+    return read?.ownData ?? this.ownDataOf(read && JSON.parse(textOf(read.fields)));
+  }
+
+  /**
+   * Adds to a snapshot what only its decoded session tells.
+   * @param {Read} read @param {any} session
+   */
+  async describe(read, session) {
+    if (session?.cookie?.expires) read.expires = Number(new Date(session.cookie.expires));
+    if (this.#serializer !== JSON) read.ownData = this.ownDataOf(session);
+    read.marker = this.impersonator.markerIn(session);
+    if (read.marker === undefined || String(read.marker) !== read.user) return;
+    read.actingAs = this.impersonator.identify(await this.userOf(read.fields), session).actingAs;
+  }
+
+  /** Reads the label of a session, if logins get one. @param {string} id */
+  async storedLabel(id) {
+    if (!this.hasLabel) return undefined;
+    const meta = await this.sessions.metaOf(keyOf(id));
+    return meta[LABEL];
   }
 
   /**
@@ -179,9 +218,13 @@ class Records {
   /** @param {OldKeys} oldKeys @param {string} id */
   async #takeOver(oldKeys, id) {
     const hadKey = await oldKeys.move(id, async (data) => {
-      const fields = this.encode(data, id);
-      const user = await this.userOf(fields);
-      return [...userOption(user), 'AUTHAT', oldKeys.since, ...changesTo(emptyRead(id), fields)];
+      const identity = this.impersonator.identify(await this.userOf(this.encode(data, id)), data);
+      this.impersonator.correct(data, identity);
+      const { user, actingAs } = identity;
+      const label = user && !actingAs ? await this.labelOf(data, runningScope()?.req) : '';
+      return [...userOption(user), 'AUTHAT', oldKeys.since,
+        ...metaOption({}, { [ACTING_AS]: actingAs || undefined, [LABEL]: label || undefined }),
+        ...changesTo(emptyRead(id), this.encode(data, id))];
     }, (args) => this.#move(oldKeys, id, args));
     // Reread the session even if it had no connect-redis key: another worker may have migrated it.
     const moved = await this.find(id);
@@ -221,10 +264,11 @@ class Records {
     return reply?.[1];
   }
 
-  /** @param {string} id */
-  async destroy(id) {
+  /** @param {string} id @param {string} [reason] if the store, and not the user, ends it */
+  async destroy(id, reason) {
     await this.oldKeys?.delete(id);
     await this.sessions.destroy(keyOf(id));
+    if (reason) await this.sessions.explain(keyOf(id), reason);
   }
 
   /**
@@ -247,22 +291,22 @@ class Records {
    * @param {string} id
    */
   find(id) {
-    if (!this.hasUser) return this.#find(id, []);
-    return this.sessions.features.overlaps.optional(['WITHVERSION'], (options) => (
-      this.#find(id, options)));
+    const { overlaps, ttl } = this.sessions.features;
+    const find = (/** @type {Arg[]} */ withVersion) => (
+      ttl.optional(['WITHTTL'], (withTtl) => this.#find(id, [...withVersion, ...withTtl])));
+    return this.hasUser ? overlaps.optional(['WITHVERSION'], find) : find([]);
   }
 
   /** @param {string} id @param {Arg[]} options of SESSION.LOAD @returns {Promise<Read>} */
   async #find(id, options) {
-    const withVersion = options.includes('WITHVERSION');
     const read = emptyRead(id);
     const reply = await this.sessions.onId('LOAD', keyOf(id), options);
     if (reply === null) return read;
-    const [, idle, quietMs, handle, user, version] = reply;
-    if (withVersion) read.seen = Number(version);
-    for (let at = withVersion ? 6 : 5; at < reply.length; at += 2) {
-      read.fields.set(reply[at], reply[at + 1]);
-    }
+    const [, idle, quietMs, handle, user] = reply;
+    let at = 5;
+    if (options.includes('WITHVERSION')) read.seen = Number(reply[at++]);
+    if (options.includes('WITHTTL')) read.ttlMs = Number(reply[at++]);
+    for (; at < reply.length; at += 2) read.fields.set(reply[at], reply[at + 1]);
     read.fields.delete(UNDO);
     const quietUntil = read.time + Number(quietMs);
     const isManaged = read.fields.delete(NEWEST);

@@ -2,6 +2,9 @@
 // have ended since. save.js needs that to keep a save from undoing a logout.
 'use strict';
 const { ConcurrentChanges } = require('../core/concurrent-changes');
+const { NOBODY, shownUserOf } = require('../core/impersonator');
+const { replacementReason } = require('../core/reasons');
+const { keyOf } = require('./records');
 
 /** @import { Read, Records } from './records' */
 /** @import { Write } from './save' */
@@ -13,8 +16,16 @@ class RequestState {
   #endedElsewhere = [];
   /** @type {Set<string | undefined>} the handles of the sessions that this request has destroyed */
   #destroyed = new Set();
-  /** The request's user, kept after the request has destroyed its session. */
+  /** The user whom the request has seen, kept after it has destroyed its session. */
   lastUser = '';
+  /** The most recent login of the request's own sessions. */
+  lastLogin = NOBODY;
+  /**
+   * The login that the request has ended, until it stores another.
+   * @type {{id: string, user: string, label?: string} | undefined}
+   */
+  left;
+  isInPassportLogin = false;
   /**
    * The expiry time of the loaded cookie, which the request may copy to a new id.
    * @type {number | undefined}
@@ -37,6 +48,25 @@ class RequestState {
     return Boolean(this.scope?.hasBegunLogin);
   }
 
+  /** Whether a save is that of Passport's login. @param {string} user whom the save names */
+  takePassportLogin(user) {
+    if (!user || !this.isInPassportLogin) return false;
+    this.isInPassportLogin = false;
+    return true;
+  }
+
+  /** Call it before the request ends a login, as the next may replace it. @param {Read} read */
+  async prepareToLeave({ id, user }) {
+    this.left = { id, user, label: await this.records.storedLabel(id) };
+  }
+
+  /** Tells the history that a new login has replaced the one that was left. @param {string} user */
+  async explainLeft(user) {
+    const { left, records: { sessions } } = this;
+    this.left = undefined;
+    if (left) await sessions.explain(keyOf(left.id), replacementReason(left.user, user));
+  }
+
   /**
    * Remembers a loaded session. If the session has ended, keeps the earlier snapshot of its id.
    * @param {Read} read
@@ -47,6 +77,8 @@ class RequestState {
     if (earlier?.handle && !isSameSession && !earlier.isRevoked) return earlier;
     if (isSameSession && earlier?.isNew) read.isNew = true;
     this.reads.set(read.id, read);
+    const { user, actingAs, marker } = read;
+    if (user) this.lastLogin = { user, actingAs, marker };
     return read;
   }
 
@@ -88,6 +120,8 @@ class RequestState {
     const ownIds = this.req ? ids : [];
     const found = await Promise.all(ownIds.map((id) => (
       this.records.findAgain(id, this.reads.get(id)))));
+    const own = found.find(({ id, user, handle }) => user && this.reads.get(id)?.handle === handle);
+    if (own) await this.prepareToLeave(own);
     await end();
     for (const current of found) this.#recordDestroyed(current);
     return null;
@@ -100,7 +134,7 @@ class RequestState {
     if (!read) return;
     this.#destroyed.add(read.handle);
     this.reads.delete(current.id);
-    this.lastUser = read.user;
+    this.lastUser = shownUserOf(read);
     if (read.handle === current.handle) this.concurrent.record(read, current);
     else if (read.handle && !read.isRevoked) this.#endedElsewhere.push({ ...read });
   }

@@ -18,20 +18,26 @@
 // request finds whatever the server has under that id: the new data, the old data or no session.
 'use strict';
 const { droppedLogin } = require('../core/auth-age');
+const { ACTING_AS, ifChanged, metaOption } = require('../core/meta');
+const { Reason } = require('../core/reasons');
 const { invariant } = require('../invariant');
 const { hasCode } = require('../link');
+const { metaOfLogin, ownerOf } = require('./owner');
 const { changesTo, emptyRead, overwriteWith, userOption } = require('./records');
 
 /** @import { Fields } from '../core/fields' */
+/** @import { Identity } from '../core/impersonator' */
 /** @import { Arg } from '../link' */
 /** @import { Read } from './records' */
 /** @import { RequestState } from './request-state' */
 
 /**
  * @typedef {object} Write What the framework has asked the store to save.
- * @property {Fields} fields
+ * @property {any} session the framework's object
+ * @property {Fields} fields its data when the save began
  * @property {number} idle
- * @property {() => Arg[]} meta builds the META option with the device metadata
+ * @property {() => import('../../core').Meta} meta describes the device
+ * @property {() => Promise<string>} findLabel
  * @property {boolean} [isCopy] whether the data are a copy of the loaded session object
  * @property {boolean} [restarts] whether the session was regenerated in `@fastify/session`
  * @property {boolean} [isOwn] whether the write targets the request's own session
@@ -42,7 +48,11 @@ const { changesTo, emptyRead, overwriteWith, userOption } = require('./records')
  * @property {RequestState} request
  * @property {string} id
  * @property {Write} write
- * @property {string} user the user that the new data name, or empty
+ * @property {string} user the session's owner according to the new data, or empty
+ * @property {string} [actingAs] whom he impersonates according to them
+ * @property {unknown} [marker] the value of the impersonator's key
+ * @property {Identity} previous the login that the save continues or replaces
+ * @property {boolean} isLogin whether Passport or `beginLogin` has announced a login
  * @property {Read | undefined} read what the caller has read under this id, if anything
  * @property {Read} base the session that the write changes
  * @property {boolean} hasBegunLogin whether the request has called `beginLogin`
@@ -86,12 +96,15 @@ function classifySave({ request, read, base, user, write }, userInBase) {
  * @returns {Promise<Read | undefined>} the new snapshot, or undefined if the save was dropped
  */
 async function saveSession(request, id, read, write) {
-  const { records, hasBegunLogin } = request;
-  const user = await records.userOf(write.fields);
+  const { records } = request;
+  const owner = await ownerOf(request, read, write);
+  const { user, actingAs } = owner;
+  if (actingAs && user !== owner.previous.user) return refuseImpersonation(request, read, write);
+  const hasBegunLogin = request.hasBegunLogin && !actingAs;
   // After `beginLogin`, a login that another service has ended is no obstacle to the next one.
   if (hasBegunLogin && read?.user) read.isRevoked = await request.hasEnded(read);
   const base = baseFor(id, read, user);
-  const save = { request, id, write, user, read, base, hasBegunLogin };
+  const save = { ...owner, request, id, write, read, base, hasBegunLogin };
 
   if (mayCopyLogin(save)) {
     const undoesLogout = await request.continuesEndedLogin(base, user, write);
@@ -110,7 +123,19 @@ async function saveSession(request, id, read, write) {
     return undefined; // core/auth-age.js has logged the refusal.
   }
   if (!handle) return dropRefused(kind, save);
+  if (user && setsUser(kind, save)) await request.explainLeft(user);
   return snapshotAfter(kind, save, handle);
+}
+
+/**
+ * Fails a save that names an impersonator who does not own the session. The application may have
+ * logged the customer in, and named him only afterwards, so that login ends.
+ * @param {RequestState} request @param {Read | undefined} read @param {Write} write
+ * @returns {Promise<never>}
+ */
+async function refuseImpersonation({ records }, read, write) {
+  if (read?.user && write.isOwn) await records.destroy(read.id, Reason.FALSE_IMPERSONATOR);
+  throw records.impersonator.refusal();
 }
 
 /**
@@ -151,7 +176,7 @@ function send(kind, save) {
 /** @param {Save} save */
 async function create(save) {
   const { request, id, base, write } = save;
-  const options = [...loginOptions(save), ...overwriteWith(base, fieldsOfLogin(save))];
+  const options = [...await loginOptions(save), ...overwriteWith(base, fieldsOfLogin(save))];
   // The application has chosen this id, so it may still have a connect-redis key.
   if (!write.isOwn) await request.records.oldKeys?.delete(id);
   return sendLogin(save, options);
@@ -172,7 +197,7 @@ async function logIn(save) {
   const { base, user, write } = save;
   invariant(user && !base.user, 'a login gives a user to an anonymous session');
   const fields = fieldsOfLogin(save);
-  const options = loginOptions(save);
+  const options = await loginOptions(save);
   if (!write.isCopy) {
     const handle = await sendLogin(save, [...options, ...changesTo(base, fields)]);
     if (handle) return handle;
@@ -187,18 +212,20 @@ async function endLogin(save) {
   const { request, id, base } = save;
   invariant(base.user, 'only a logged-in session has a login to end');
   // The request may log the same user in, now or later, with data that it has copied.
-  await request.fetchConcurrentChanges(base);
-  const options = [...loginOptions(save), ...overwriteWith(base, fieldsOfLogin(save))];
+  const current = await request.fetchConcurrentChanges(base);
+  if (current) await request.prepareToLeave(base);
+  const options = [...await loginOptions(save), ...overwriteWith(base, fieldsOfLogin(save))];
   // An old worker must not find the ended login under its connect-redis key.
   if (request.records.hasUser) await request.records.oldKeys?.delete(id);
   return sendLogin(save, options);
 }
 
 /** @param {Save} save */
-function restart(save) {
+async function restart(save) {
   const { base } = save;
   if (base.user) return endLogin(save);
-  return sendLogin(save, [...loginOptions(save), ...overwriteWith(base, fieldsOfLogin(save))]);
+  const options = await loginOptions(save);
+  return sendLogin(save, [...options, ...overwriteWith(base, fieldsOfLogin(save))]);
 }
 
 /** The fields for a new login, which copies all of them. @param {Save} save */
@@ -212,15 +239,15 @@ function fieldsOfSameLogin({ request, base, user, write }) {
 }
 
 /** Builds the options that tell the server who is logged in from now on. @param {Save} save */
-function loginOptions({ request, base, user, write }) {
+async function loginOptions(save) {
+  const { request, base, user, write } = save;
   /** @type {Arg[]} */
   const options = [];
   // With RESTART, the strict-login policy also accepts a login on a session that this request has
   // created. That is safe because no browser has seen its id.
   if (write.restarts || base.isNew) options.push('RESTART');
   if (request.records.hasUser) options.push(...userOption(user));
-  if (user) options.push(...write.meta());
-  return options;
+  return [...options, ...metaOption(user ? write.meta() : {}, await metaOfLogin(save))];
 }
 
 /**
@@ -232,8 +259,9 @@ const seenVersion = ({ base, user }) => (user && user === base.user ? base.seen 
 
 /** Sends a save that leaves the user as it is. @param {Save} save @param {Arg[]} options */
 function sendData(save, options) {
-  const { request, id, write } = save;
-  return request.records.save(id, write.idle, options, { seen: seenVersion(save) });
+  const { request, id, base, actingAs = '', write } = save;
+  const meta = metaOption({}, { [ACTING_AS]: ifChanged(base.actingAs, actingAs) });
+  return request.records.save(id, write.idle, [...options, ...meta], { seen: seenVersion(save) });
 }
 
 /**
@@ -275,7 +303,10 @@ function snapshotAfter(kind, save, handle) {
   return Object.assign(read ?? base, emptyRead(id), {
     handle,
     user: setsUser(kind, save) ? user : base.user,
+    actingAs: save.actingAs,
+    marker: save.marker,
     fields: write.fields,
+    ownData: undefined,
     idle: undefined,
     isNew: base.isNew || write.restarts || hasCreated,
     isRevoked: false,

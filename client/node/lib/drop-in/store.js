@@ -6,14 +6,21 @@ const { answer } = require('../answer');
 const { monotonicNow } = require('../clock');
 const { addOlderNames } = require('../compat/older-names');
 const { metadataMustKeepId } = require('../compat/older-workers');
+const { secondsLeft, timeLeft } = require('../core/extension');
 const { withChanges } = require('../core/fields');
+const { Reason, reasonIn } = require('../core/reasons');
 const { beginLogin, runningScope } = require('../core/scope');
 const { showChanges, updateAll } = require('../core/update-all');
-const { refuseDeviceOptions } = require('../device');
 const { RESERVED_KEYS, defaultMeta, withExpiry } = require('../express/data');
-const { counted, record, text } = require('../link');
+const {
+  hasStayedPassive, isMarked, markPassive, rememberExpiry, seemsPassive, unmark,
+} = require('../express/passive');
+const { record, text } = require('../link');
 const { warnIfOld } = require('../versions');
 const { keepAlive } = require('./keep-alive');
+const { checkOptions } = require('./options');
+const { watchPassport } = require('./owner');
+const { isUnchanged, withholdCookie } = require('./passive');
 const { METADATA, Records, emptyRead, generationOf, keyOf } = require('./records');
 const { saveSession } = require('./save');
 const { Tracker, reqOf } = require('./tracker');
@@ -35,28 +42,6 @@ try {
 const endedOrReplaced = () => (
   Object.assign(new Error('the session has ended or was replaced'), { code: 'ENOENT' }));
 
-const OPTIONS = ['client', 'namespace', 'user', 'meta', 'warn', 'takeOver', 'ttl', 'disableTTL',
-  'disableTouch', 'serializer', 'bindToDevice', 'recordAddresses'];
-/**
- * The connect-redis options that have no effect, each with the reason.
- * @type {Record<string, string | undefined>}
- */
-const IGNORED = {
-  prefix: 'sessions are not keys, so give each application its own `namespace`',
-  scanCount: '`length` and `clear` need no scan',
-};
-
-/** @param {api.DropInOptions} options */
-function warnOfIgnored({ warn = console.warn, ...options }) {
-  const usesPrefix = options.takeOver && !('prefix' in options.takeOver);
-  for (const [name, value] of Object.entries(options)) {
-    const applies = OPTIONS.includes(name) || (name === 'prefix' && usesPrefix);
-    if (applies || value === undefined) continue;
-    warn(`cloakroom-session: DropInStore ignores the option \`${name}\`: `
-      + (IGNORED[name] ?? 'it is unknown. Settings of the connection belong to the client'));
-  }
-}
-
 /**
  * Adds what the framework expects of a loaded session, but what is not stored.
  * @param {any} session @param {Read} read
@@ -66,6 +51,12 @@ function complete(session, read) {
   if (read.isManaged && !('expires' in Object(session.cookie))) withExpiry(session);
 }
 
+/** Returns the id of an Express or Fastify request's session. @param {any} req */
+const idOf = (req) => req.session?.sessionStoreId ?? req.sessionID;
+
+/** Whether an Express request is a page whose response has yet to end. @param {any} req */
+const isRunningPage = (req) => Boolean(req?.res) && !req.upgrade && !req.res.writableEnded;
+
 class DropInStore extends Store {
   #options;
   #records;
@@ -74,43 +65,46 @@ class DropInStore extends Store {
   #writing = new Map();
   /** @type {((req: any) => void) | undefined} */
   #generate;
+  /** The first id that has led to no session, by Node's request. @type {WeakMap<object, string>} */
+  #unknownIds = new WeakMap();
 
   /** @param {api.DropInOptions} options */
   constructor(options) {
     super();
-    for (const name of /** @type {const} */ (['user', 'meta', 'warn'])) {
-      if (options[name] !== undefined && typeof options[name] !== 'function') {
-        throw new TypeError(`the option \`${name}\` must be a function`);
-      }
-    }
-    if ('takeover' in options) throw new TypeError('the option `takeover` is spelled `takeOver`');
-    refuseDeviceOptions('DropInStore', options);
-    warnOfIgnored(options);
+    checkOptions(options);
     warnIfOld('express', options.warn);
     warnIfOld('express-session', options.warn);
     warnIfOld('@fastify/session', options.warn);
     this.#options = options;
     this.#records = new Records(options);
     this.#tracker = new Tracker(this.#records);
+    this.passive = this.passive.bind(this);
   }
 
   /** @param {string} sid @param {Callback} [callback] */
   get(sid, callback) {
     const id = String(sid);
+    const req = runningScope()?.req;
     const getting = async () => {
       if (this.#writing.has(id)) await this.#writing.get(id);
       const read = await this.#records.load(id);
       if (!read.handle) return null;
       const session = await this.#records.decode(read.fields);
       complete(session, read);
-      if (session?.cookie?.expires) read.expires = Number(new Date(session.cookie.expires));
+      if (this.#records.impersonator.isFalse(session, read.user)) {
+        await this.#records.destroy(id, Reason.FALSE_IMPERSONATOR);
+        return null;
+      }
+      await this.#records.describe(read, session);
       this.#tracker.setSourceWithParts(session, read);
       return session;
     };
     return answer(getting(), callback && ((error, session) => {
+      if (!session && req && !this.#unknownIds.has(req)) this.#unknownIds.set(req, id);
       const read = generationOf(session) && this.#tracker.sourceOf(session).read;
       if (!read) return callback(error, session);
-      this.#keepAlive(read, runningScope()?.res, { touches: false });
+      const isPassive = () => isMarked(req);
+      this.#keepAlive(read, runningScope()?.res, { touches: false, isPassive });
       this.#tracker.run(session, read, () => callback(error, session));
     }));
   }
@@ -156,6 +150,7 @@ class DropInStore extends Store {
     const request = this.#tracker.requestOf(session);
     const touching = async () => {
       if (this.#options.disableTouch || this.#options.disableTTL) return null;
+      if (isRunningPage(session?.req) && hasStayedPassive(session.req)) return null;
       const source = this.#tracker.sourceOf(session).read;
       const idle = this.#records.lifetime(session, source?.expires);
       if (!idle) return this.#destroy(id, request);
@@ -209,6 +204,7 @@ class DropInStore extends Store {
       const unknownId = req.sessionID;
       this.#generate?.(req);
       if (req.sessionID === unknownId) request.remember(emptyRead(unknownId));
+      if (isMarked(req)) this.#withholdCookie(req);
     };
   }
 
@@ -232,11 +228,16 @@ class DropInStore extends Store {
     }
     const own = this.#tracker.load(req, read);
     this.#tracker.setSource(session, own);
-    this.#keepAlive(own, req.res ?? runningScope()?.res, { touches: !this.#options.disableTouch });
+    rememberExpiry(req);
+    if (isMarked(req)) this.#withholdCookie(req);
+    const carriesMeta = own.actingAs || (own.user && this.#records.hasLabel);
+    if (carriesMeta) watchPassport(req, this.#tracker.requestOf(session));
+    this.#keepAlive(own, req.res ?? runningScope()?.res,
+      { touches: !this.#options.disableTouch, isPassive: () => seemsPassive(req) });
     return session;
   }
 
-  /** @param {Read} read @param {any} res @param {{touches: boolean}} options */
+  /** @param {Read} read @param {any} res @param {Parameters<typeof keepAlive>[3]} options */
   #keepAlive(read, res, options) {
     if (!this.#options.disableTTL) keepAlive(this.#records, read, res, options);
   }
@@ -246,6 +247,37 @@ class DropInStore extends Store {
     beginLogin(this.#tracker.revoker(req).scope);
   }
 
+  /** @param {any} req @param {unknown} [_] @param {() => void} [next] */
+  passive(req, _, next) {
+    markPassive(req);
+    if (req.session) this.#withholdCookie(req);
+    next?.();
+  }
+
+  /** @param {any} req */
+  #withholdCookie(req) {
+    withholdCookie(req, () => isMarked(req) && this.#isUnchanged(idOf(req), req.session));
+  }
+
+  /** @param {string} id @param {any} session */
+  #isUnchanged(id, session) {
+    return isUnchanged(this.#records, session, this.#tracker.requestOf(session).reads.get(id));
+  }
+
+  /** @param {any} req */
+  async endsIn(req) {
+    if (!req?.headers) throw new TypeError('endsIn needs the request');
+    const id = idOf(req);
+    if (!id) return null;
+    await this.#writing.get(id);
+    const isFastify = Boolean(generationOf(req.session));
+    const isAboutToExtend = !isFastify && !this.#options.disableTouch && !seemsPassive(req);
+    const leftMs = await timeLeft(this.#records.sessions, keyOf(id), isAboutToExtend);
+    // @fastify/session itself ends a session at the date in its stored cookie.
+    const expires = isFastify && this.#tracker.requestOf(req.session).reads.get(id)?.expires;
+    return secondsLeft(leftMs, expires ? expires - Date.now() : undefined);
+  }
+
   /** @type {api.DropInStore['devices']} */
   async devices(who) {
     const { user, key } = await this.#identify(who);
@@ -253,34 +285,40 @@ class DropInStore extends Store {
   }
 
   /** @type {api.DropInStore['endDevice']} */
-  async endDevice(who, handle) {
+  async endDevice(who, handle, options) {
+    const reason = reasonIn(options);
     const { user, request } = await this.#identify(who);
-    return request.revoke(user, () => this.#records.sessions.endDevice(user, handle));
+    return request.revoke(user, () => this.#records.sessions.endDevice(user, handle, reason));
   }
 
   /** @type {api.DropInStore['endOtherDevices']} */
-  async endOtherDevices(req) {
+  async endOtherDevices(req, options) {
+    const reason = reasonIn(options) ?? Reason.OTHER_DEVICES;
     const { user, key, request } = await this.#identify(req);
-    if (!key) throw new TypeError('endOtherDevices needs a request with a session');
-    return request.revoke(user, () => this.#records.sessions.endAll(user, key, request.scope));
+    if (!idOf(req)) throw new TypeError('endOtherDevices needs a request with a session');
+    return request.revoke(user, () => (
+      this.#records.sessions.endAll(user, key, request.scope, reason)));
   }
 
   /** @type {api.DropInStore['endAllDevices']} */
-  async endAllDevices(who) {
+  async endAllDevices(who, options) {
+    const reason = reasonIn(options);
     const { user, request } = await this.#identify(who);
     return request.revoke(user, () => (
-      this.#records.sessions.endAll(user, undefined, request.scope)));
+      this.#records.sessions.endAll(user, undefined, request.scope, reason)));
   }
 
   /** @type {api.DropInStore['updateAllDevices']} */
   async updateAllDevices(who, set, remove) {
     const { user, request } = await this.#identify(who);
     const codec = this.#records;
-    const format = { userOf: this.#options.user, reserved: [...RESERVED_KEYS, METADATA], codec };
+    const reserved = [...RESERVED_KEYS, METADATA, codec.impersonator.key];
+    const format = { userOf: this.#options.user, reserved, codec };
     const { count, changes } = await updateAll(codec.sessions, format, user, set, remove);
     const req = typeof who === 'object' ? who : request.req;
     const isShown = await this.#showUpdate(req?.session, user, changes);
-    for (const read of [...request.reads.values()].filter((each) => each.user === user)) {
+    for (const read of [...request.reads.values()]) {
+      if (read.user !== user || read.actingAs) continue;
       if (isShown) read.fields = withChanges(read.fields, changes);
       // If the request still has the old value of an object, changing a part would undo the update.
       const names = [...changes.keys()]
@@ -305,13 +343,22 @@ class DropInStore extends Store {
     return true;
   }
 
+  /** @param {any} req */
+  async whyEnded(req) {
+    const id = this.#unknownIds.get(req.raw ?? req) ?? idOf(req);
+    return this.#records.sessions.why(id && keyOf(id));
+  }
+
   /** @type {api.DropInStore['endedDevices']} */
   async endedDevices(who) {
     const { user } = await this.#identify(who);
     return this.#records.sessions.ended(user);
   }
 
-  /** @param {any} who a logged-in request, or a user id */
+  /**
+   * Finds the user of a device call, and the `key` of the request's session if that is the user's.
+   * @param {any} who a logged-in request, or a user id
+   */
   async #identify(who) {
     if (!this.#records.hasUser) throw new TypeError('the calls for devices need the option `user`');
     if (!who?.headers) return { user: text(who), request: this.#tracker.revoker() };
@@ -320,11 +367,12 @@ class DropInStore extends Store {
     if (!session && !request.lastUser && !who.sessionStore) {
       throw new TypeError('the request has no session of this store: pass the id of the user');
     }
-    const id = session?.sessionStoreId ?? who.sessionID;
+    const id = idOf(who);
     await this.#writing.get(id);
     let user = request.lastUser;
     if (session) user = await this.#records.userOf(this.#records.encode(session));
-    return { user, key: id && keyOf(id), request };
+    const isImpersonated = request.lastLogin.actingAs === user;
+    return { user, key: id && !isImpersonated ? keyOf(id) : undefined, request };
   }
 
   /** @param {Read | undefined} read @param {string} generation */
@@ -352,26 +400,25 @@ class DropInStore extends Store {
   async #save(id, session, send) {
     const request = this.#tracker.requestOf(session);
     const { read: source, isCopy } = this.#tracker.sourceOf(session);
+    const req = reqOf(session);
+    const isOwn = Boolean(req);
+    if (isOwn && session === req.session && seemsPassive(req) && this.#isUnchanged(id, session)) {
+      return this.#inTurn(id, async () => null);
+    }
+    unmark(req);
     const idle = this.#records.lifetime(session, source?.expires ?? request.expires);
     if (!idle) return this.#destroy(id, request);
-    const req = reqOf(session);
     const keepsId = metadataMustKeepId(request.reads.get(id)?.fields.get(METADATA), id);
     const fields = this.#records.encode(session, keepsId ? undefined : id);
-    const meta = () => this.#metaOption(req);
-    const write = { fields, idle, meta, isOwn: Boolean(req), isCopy, restarts: false };
+    const meta = () => (req ? (this.#options.meta ?? defaultMeta)(req) : {});
+    const findLabel = () => this.#records.labelOf(session, req);
+    const write = { session, fields, idle, meta, findLabel, isOwn, isCopy, restarts: false };
     if (source && source.id !== id) request.rememberSource(source);
     return this.#inTurn(id, async () => {
       const saved = await send(request, request.baseOf(id, source), write);
       if (saved && req) this.#tracker.setSource(session, request.remember(saved));
       return null;
     });
-  }
-
-  /** Builds the option that describes a login's device. @param {any} req */
-  #metaOption(req) {
-    const meta = req ? (this.#options.meta ?? defaultMeta)(req) : {};
-    const pairs = Object.entries(meta).filter(([, value]) => value);
-    return counted('META', /** @type {string[][]} */ (pairs));
   }
 
   /** @param {string} id @param {RequestState} request */

@@ -2,6 +2,7 @@
 // frameworks pass neither of them to the store.
 'use strict';
 const { AsyncLocalStorage } = require('node:async_hooks');
+const { shownUserOf } = require('../core/impersonator');
 const { currentScope, newScope, runningScope, scopeOf } = require('../core/scope');
 const { RequestState } = require('./request-state');
 
@@ -112,7 +113,7 @@ class Tracker {
    */
   run(session, read, next) {
     const request = new RequestState(this.#records, scopeFor(read));
-    request.lastUser = request.remember(read).user;
+    request.lastUser = shownUserOf(request.remember(read));
     if (isObject(session.cookie)) session.cookie[READER] = request;
     this.#running.run(request, next);
   }

@@ -2,12 +2,14 @@
 // overlap.
 'use strict';
 const { droppedLogin } = require('../core/auth-age');
+const { shortened } = require('../core/meta');
+const { replacementReason } = require('../core/reasons');
 const { keysOfOtherUser } = require('../core/users');
 const { noCookie } = require('../headers');
 const { newId, slotOf } = require('../ids');
-const { hasCode, noSession, option, record, unless } = require('../link');
+const { hasCode, noSession, option, record, text, unless } = require('../link');
 const { BrowserCookie } = require('./browser-cookie');
-const { LIFETIME, checkMaxAge, isAging, startingNow } = require('./lifetime');
+const { LIFETIME, checkMaxAge, cookieLeftMs, isAging, startingNow } = require('./lifetime');
 const { PendingUser, Regeneration } = require('./pending-user');
 
 /** @import { Meta } from '../../core' */
@@ -70,6 +72,11 @@ class Draft {
    */
   nextId;
   isInPassportLogin = false;
+  /**
+   * The login that `regenerate` has ended, in case another follows.
+   * @type {{id: string, user: string, label?: string} | undefined}
+   */
+  #left;
 
   /** @param {Session} core @param {{data: Data}} view what the application sees
    * @param {Settings} settings */
@@ -89,7 +96,7 @@ class Draft {
     const core = this.#core;
     const pendingUser = this.pending.userIn(this.#view.data);
     if (pendingUser !== undefined) return pendingUser || null;
-    return core.hasEnded ? null : core.user || null;
+    return core.hasEnded ? null : core.shownUser || null;
   }
 
   get changesUser() {
@@ -102,9 +109,15 @@ class Draft {
   }
 
   get isCookieAging() {
-    const { id, isStale } = this.#core;
+    const { id, isPassive, isStale } = this.#core;
     const { isBearer, socket } = this.#settings;
-    return id !== '' && !isStale && !socket && !isBearer && isAging(this.#lifetime);
+    return id !== '' && !isStale && !socket && !isBearer && isAging(this.#lifetime)
+      && (!isPassive || this.isModified);
+  }
+
+  /** The milliseconds until the browser drops its cookie, unless this response extends it. */
+  get cookieLeftMs() {
+    return this.#settings.isBearer || this.isCookieAging ? Infinity : cookieLeftMs(this.#lifetime);
   }
 
   /** @returns {import('./lifetime').Lifetime | undefined} */
@@ -136,12 +149,16 @@ class Draft {
     this.pending.regeneration = regeneration;
   }
 
-  /** Prepares the underlying session for a write. @param {Meta} [extraMeta] */
+  /**
+   * Prepares the underlying session for a write, which makes the request an ordinary one.
+   * @param {Meta} [extraMeta]
+   */
   stage(extraMeta) {
     const core = this.#core;
     const { meta, maxAge } = this.#settings;
     core.data = { ...this.#view.data, [LIFETIME]: core.id ? this.#lifetime : startingNow(maxAge) };
     core.meta = () => ({ ...meta(), ...extraMeta });
+    core.isPassive = false;
     return core;
   }
 
@@ -204,9 +221,16 @@ class Draft {
     }
   }
 
-  /** @param {string} user @param {{maxAge?: number | null, meta?: Meta, id?: string}} options */
-  async logIn(user, { maxAge, meta, id }) {
+  /**
+   * @param {string} user
+   * @param {{maxAge?: number | null, meta?: Meta, label?: string | null, id?: string}} options
+   */
+  async logIn(user, { maxAge, meta, label, id }) {
     const core = this.#core;
+    const left = this.#left;
+    const given = shortened(text(label ?? ''));
+    core.findLabel = async () => given || await this.#settings.labelOf(core.data, user)
+      || (left?.user === user && left.label) || '';
     // Restore the policy's idle timeout, or this login would inherit the previous login's timeout.
     let idle;
     if (!maxAge && core.user === user && this.#lifetime?.maxAge) {
@@ -215,6 +239,13 @@ class Draft {
     }
     this.#stageFor(user, meta).data[LIFETIME] = startingNow(checkMaxAge(maxAge));
     await core.login(user, id, option('IDLE', idle));
+    this.#left = undefined;
+    if (left) await core.sessions.explain(left.id, replacementReason(left.user, user));
+  }
+
+  /** @param {string} user whom the application sees from now on. It may be the owner again. */
+  impersonate(user) {
+    return this.#stageFor(user).impersonate(user);
   }
 
   /** @param {string} user @param {string} [shownId] the id that `sessionId` has returned */
@@ -227,8 +258,15 @@ class Draft {
       this.#core.sessions.warn(droppedLogin());
       throw noSession();
     }
+    // During an impersonation, a copy of the customer must not become her own login, nor must the
+    // way back pass for the employee's password check.
+    const { actingAs, user: owner } = this.#core;
+    if (actingAs && [actingAs, owner].includes(user) && !isAnnounced) {
+      await this.impersonate(user);
+      return;
+    }
     // A copy has checked no password, so it gets a random id, which no other request can join.
-    const mayBeCopy = user === this.#core.user && !isAnnounced;
+    const mayBeCopy = user === owner && !isAnnounced;
     let id;
     if (mayBeCopy) id = newId(user);
     else if (shownId && slotOf(shownId) === slotOf(user)) id = shownId;
@@ -271,7 +309,7 @@ class Draft {
 
   /** @param {Regenerating} call */
   #classifyRegenerate({ keys, keptUser, canSetCookie }) {
-    const { id, isRefused, user } = this.#core;
+    const { id, isRefused, shownUser: user } = this.#core;
     if (isRefused && (canSetCookie || keys.length)) return RegenerateKind.GUEST;
     if (!canSetCookie) return RegenerateKind.LOG_OUT;
     if (this.isInPassportLogin) return RegenerateKind.PASSPORT_LOGIN;
@@ -326,18 +364,20 @@ class Draft {
 
   /** Ends the login for `regenerate`. @param {Regenerating} call */
   async #leave({ kept, canSetCookie }) {
-    const { device, user } = this.#core;
+    const { actingAs, device, id, shownUser, stored: { user, label } } = this.#core;
     // A login can follow only if a cookie can be set. It may copy the data.
     if (canSetCookie) {
       const stillLoggedIn = await this.#core.fetchConcurrentChanges();
-      if (stillLoggedIn && device) {
-        // That login must keep the device binding, so the logout waits for the next write.
+      // That login must keep the device binding, and may only continue an impersonation. So the
+      // logout waits for the next write.
+      if (actingAs || (stillLoggedIn && device)) {
         this.#restart(kept, Regeneration.LEAVING);
         return;
       }
     }
     const wasLive = await this.logOut(kept);
-    if (!wasLive) this.pending.endedUser ||= user;
+    if (!wasLive) this.pending.endedUser ||= shownUser;
+    else if (user) this.#left = { id, user, label };
   }
 }
 

@@ -23,6 +23,7 @@ const { PublicSessions } = require('./sessions');
  * @property {Scope} [scope] the request context, if it already exists
  * @property {api.OpenOptions['form'] | null} [form] if the method and URL do not identify it
  * @property {() => boolean} [canSetCookie]
+ * @property {boolean} [isPassive] whether the framework's route is marked as passive
  * @property {(added: AddedHeaders) => void} [onAdded] receives a getter for the response headers to
  *   add. It is called before the session is read, because the read can fail.
  */
@@ -49,6 +50,7 @@ class Exchange {
   /** The Set-Cookie header for the session, if the browser needs one. */
   #setCookie = '';
   #isFinished = false;
+  isPassive = false;
   /** The session, once it has been read. @type {api.Session} */
   session = /** @type {any} */ (undefined);
 
@@ -138,8 +140,10 @@ function exchangesFor(options) {
   const guestFormat = new CookieFormat({ ...options.cookie, name: guestNameOf(format.name) });
   sessions.cookieName = format.name;
   const binding = options.bindToDevice ? new Binding(options, options.cookie) : undefined;
-  if (options.skip !== undefined && typeof options.skip !== 'function') {
-    throw new TypeError('the option skip must be a function of the request');
+  for (const name of /** @type {const} */ (['skip', 'passive'])) {
+    if (options[name] !== undefined && typeof options[name] !== 'function') {
+      throw new TypeError(`the option ${name} must be a function of the request`);
+    }
   }
 
   /**
@@ -170,11 +174,14 @@ function exchangesFor(options) {
     const exchange = new Exchange(http, scope, device);
     let isSkipped = false;
     if (options.skip) isSkipped = Boolean(await options.skip(request));
+    if (http.isPassive) exchange.isPassive = true;
+    else if (options.passive) exchange.isPassive = Boolean(await options.passive(request));
     if (raw) addAtWriteHead(raw, exchange.added);
     http.onAdded?.(exchange.added);
     exchange.session = await sessions.open(isSkipped ? '' : cookieIn(header('cookie')), {
       header,
       isSkipped,
+      passive: exchange.isPassive,
       device,
       scope,
       form: form ?? undefined,

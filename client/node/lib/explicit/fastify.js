@@ -53,6 +53,12 @@ function announceLogins(request) {
   request.login = request.logIn;
 }
 
+/**
+ * Returns the `config` of a request's route. Early versions of Fastify 4 have it on the reply.
+ * @param {any} request @param {any} reply @returns {{passive?: boolean} | undefined}
+ */
+const configOf = (request, reply) => request.routeOptions?.config ?? reply.context?.config;
+
 /** @param {FastifyInstance} app @param {Options} options */
 async function cloakroom(app, options) {
   warnIfOld('fastify', options.warn, app.version);
@@ -73,6 +79,7 @@ async function cloakroom(app, options) {
       isHttps: () => request.protocol === 'https',
       ip: () => request.ip,
       raw: reply.raw,
+      isPassive: configOf(request, reply)?.passive,
     };
     const answering = binding?.answer(http);
     if (answering) {

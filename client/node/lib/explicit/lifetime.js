@@ -47,6 +47,10 @@ function isAging(lifetime) {
   return advancedNow() - sentAt > seconds * 1000;
 }
 
+/** The milliseconds until the browser drops the cookie. @param {Lifetime} [lifetime] */
+const cookieLeftMs = (lifetime) => (
+  lifetime ? lifetime.sentAt + Number(cookieAgeOf(lifetime)) * 1000 - advancedNow() : Infinity);
+
 /** @param {number | null} [maxAge] */
 function checkMaxAge(maxAge) {
   if (maxAge === undefined || maxAge === null) return maxAge;
@@ -54,4 +58,6 @@ function checkMaxAge(maxAge) {
   throw new TypeError(`maxAge must be a positive whole number of seconds, got ${maxAge}`);
 }
 
-module.exports = { LIFETIME, checkMaxAge, cookieAgeOf, isAging, lifetimeIn, maxAgeOf, startingNow };
+module.exports = {
+  LIFETIME, checkMaxAge, cookieAgeOf, cookieLeftMs, isAging, lifetimeIn, maxAgeOf, startingNow,
+};

@@ -54,7 +54,7 @@ class PendingUser {
 
   /** @param {string} user empty for a logout */
   assign(user) {
-    const isChange = user !== this.#core.user || this.regeneration !== Regeneration.NONE
+    const isChange = user !== this.#core.shownUser || this.regeneration !== Regeneration.NONE
       || this.#core.isRefused;
     this.assigned = isChange ? user : undefined;
   }
@@ -62,7 +62,8 @@ class PendingUser {
   /** Notices the same user's login through the data. @param {string} key @param {unknown} value */
   observeSet(key, value) {
     if (this.regeneration !== Regeneration.KEPT_USER) return;
-    if (this.#userOf?.({ [key]: value }) === this.#core.user) this.assigned = this.#core.user;
+    const { shownUser } = this.#core;
+    if (this.#userOf?.({ [key]: value }) === shownUser) this.assigned = shownUser;
   }
 
   /** Call it after each write. */
@@ -74,7 +75,7 @@ class PendingUser {
   userIn(data) {
     if (this.assigned !== undefined) return this.assigned;
     const named = this.#userOf?.(data);
-    if (named) return named === this.#core.user && !this.isLeaving ? undefined : named;
+    if (named) return named === this.#core.shownUser && !this.isLeaving ? undefined : named;
     return this.#isNamedByData || this.isLeaving ? '' : undefined;
   }
 

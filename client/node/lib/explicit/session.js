@@ -3,6 +3,8 @@
 'use strict';
 const { tokenHeaders } = require('../bearer');
 const { addOlderNames } = require('../compat/older-names');
+const { secondsLeft, timeLeft } = require('../core/extension');
+const { reasonIn } = require('../core/reasons');
 const { beginLogin } = require('../core/scope');
 const { updateAll } = require('../core/update-all');
 const { noCookie } = require('../headers');
@@ -11,7 +13,7 @@ const { CloakroomError, text } = require('../link');
 const { Draft } = require('./draft');
 
 /** @import * as api from '../../core' */
-/** @import { Changes, Data } from '../core/fields' */
+/** @import { Data } from '../core/fields' */
 /** @import { Scope } from '../core/scope' */
 /** @import * as core from '../core/session' */
 /** @import { UserOf } from '../core/users' */
@@ -19,7 +21,8 @@ const { Draft } = require('./draft');
 /** @typedef {api.OpenOptions & {isSkipped?: boolean, device?: Device, scope?: Scope}} Options */
 /**
  * @typedef {Omit<Options, 'meta'> & {cookie: string, meta: () => api.Meta | undefined,
- *   isBearer: boolean, maxAge?: number | null, userOf?: UserOf}} Settings
+ *   isBearer: boolean, maxAge?: number | null, userOf?: UserOf,
+ *   labelOf: (data: Data, user: string) => Promise<string>}} Settings
  */
 
 /**
@@ -70,12 +73,12 @@ class PublicSession {
 
   /**
    * Applies the changes of `updateAllDevices` to the calling request's session.
-   * @param {PublicSession} session @param {string} user @param {Changes} changes
+   * @param {PublicSession} session @param {import('../core/update-all').Update} update
    */
-  static async applyOwnUpdate(session, user, changes) {
+  static async applyOwnUpdate(session, update) {
     const core = session.#core;
-    if (!user || core.user !== user) return;
-    await session.#enqueue(() => core.applyOwnUpdate(changes, session.data));
+    if (!update.user || ![core.user, core.actingAs].includes(update.user)) return;
+    await session.#enqueue(() => core.applyOwnUpdate(update, session.data));
   }
 
   get id() {
@@ -121,6 +124,11 @@ class PublicSession {
     this.#draft.pending.assign(user);
   }
 
+  get impersonator() {
+    const { actingAs, user } = this.#core;
+    return actingAs && actingAs === this.user ? user : null;
+  }
+
   /** @param {string} key @param {unknown} value */
   set(key, value) {
     if (key === 'user') this.user = value;
@@ -161,15 +169,34 @@ class PublicSession {
   }
 
   /** @type {api.Session['login']} */
-  login(who, { maxAge = this.#settings.maxAge, meta } = {}) {
+  login(who, { maxAge = this.#settings.maxAge, meta, label } = {}) {
     return this.#write(async (draft, canSetCookie) => {
       const user = text(who);
       if (!user) throw new TypeError('the user must not be empty');
       if (!canSetCookie) throw noCookie('a login');
       // Another user's data must not pass to this one, unless `regenerate` has chosen to keep them.
-      const switchesUser = this.#core.user && this.#core.user !== user;
+      const switchesUser = this.#core.user && (this.#core.user !== user || this.#core.actingAs);
       if (switchesUser && !draft.pending.isLeaving) draft.show({});
-      await draft.logIn(user, { maxAge, meta });
+      await draft.logIn(user, { maxAge, meta, label });
+    });
+  }
+
+  /** @type {api.Session['impersonate']} */
+  impersonate(who) {
+    return this.#write(async (draft, canSetCookie) => {
+      const user = text(who);
+      if (!user) throw new TypeError('the user must not be empty');
+      if (!this.#core.user) throw new CloakroomError('NOSESSION nobody is logged in');
+      if (!canSetCookie) throw noCookie('an impersonation');
+      await draft.impersonate(user);
+    });
+  }
+
+  stopImpersonating() {
+    return this.#write(async (draft, canSetCookie) => {
+      if (!this.#core.actingAs) return;
+      if (!canSetCookie) throw noCookie('the end of an impersonation');
+      await draft.impersonate(this.#core.user);
     });
   }
 
@@ -205,7 +232,15 @@ class PublicSession {
   }
 
   touch() {
+    this.#core.isPassive = false;
     if (this.id) this.#enqueue(() => this.#core.touch()).catch(() => {});
+  }
+
+  endsIn() {
+    return this.#enqueue(async () => {
+      const leftMs = await timeLeft(this.#core.sessions, this.#core.id);
+      return secondsLeft(leftMs, this.#draft.cookieLeftMs);
+    });
   }
 
   /** @type {api.Session['logout']} */
@@ -221,6 +256,7 @@ class PublicSession {
     return this.#write(async (draft, canSetCookie) => {
       if (!this.id) this.data[key] ??= 0;
       await draft.save(canSetCookie);
+      this.#core.isPassive = false;
       const value = await this.#core.increment(key, by);
       this.data[key] = value;
       return value;
@@ -231,21 +267,26 @@ class PublicSession {
     return this.#asUser([], () => this.#core.devices());
   }
 
-  /** @param {string} handle */
-  endDevice(handle) {
-    return this.#asUser(false, (user) => this.#core.sessions.endDevice(user, handle));
+  /** @type {api.Session['endDevice']} */
+  endDevice(handle, options) {
+    return this.#asUser(false, (user) => (
+      this.#core.sessions.endDevice(user, handle, reasonIn(options))));
   }
 
-  endOtherDevices() {
-    return this.#asUser(0, () => this.#core.endOtherDevices());
+  /** @type {api.Session['endOtherDevices']} */
+  endOtherDevices(options) {
+    return this.#asUser(0, () => this.#core.endOtherDevices(reasonIn(options)));
   }
 
-  endAllDevices() {
+  /** @type {api.Session['endAllDevices']} */
+  endAllDevices(options) {
     return this.#write(async (draft, canSetCookie) => {
       const core = this.#core;
       if (this.user && draft.changesUser) await draft.save(canSetCookie);
       if (!core.user) return 0;
-      const count = await core.sessions.endAll(core.user, undefined, core.scope);
+      const reason = reasonIn(options);
+      const count = await core.sessions.endAll(core.shownUser, undefined, core.scope, reason);
+      if (core.actingAs) return count;
       await core.logOutDevice();
       core.abandon();
       draft.revert();
@@ -257,9 +298,9 @@ class PublicSession {
   updateAllDevices(set, remove) {
     return this.#asUser(0, async (user) => {
       const format = formatOf(this.#settings.userOf);
-      const { count, changes } = await updateAll(this.#core.sessions, format, user, set, remove);
-      await this.#core.applyOwnUpdate(changes, this.data);
-      return count;
+      const update = await updateAll(this.#core.sessions, format, user, set, remove);
+      await this.#core.applyOwnUpdate(update, this.data);
+      return update.count;
     });
   }
 
@@ -285,7 +326,7 @@ class PublicSession {
     if (this.#draft.changesUser) await this.save();
     return this.#enqueue(async () => {
       // For a socket, use the last known user, who may be logged in even though a write failed.
-      const user = this.#core.hasSocketAccess ? this.#core.user : this.user;
+      const user = this.#core.hasSocketAccess ? this.#core.shownUser : this.user;
       if (!user) return otherwise;
       return call(user);
     });

@@ -3,6 +3,8 @@
 'use strict';
 const { bearerIdOf } = require('../bearer');
 const { addOlderNames } = require('../compat/older-names');
+const { labelFinder } = require('../core/meta');
+const { reasonIn } = require('../core/reasons');
 const { beginLogin, callerScope, currentScope } = require('../core/scope');
 const core = require('../core/sessions');
 const { updateAll } = require('../core/update-all');
@@ -28,6 +30,12 @@ const validCookie = (value) => (value && COOKIE_VALUE.test(text(value)) ? value 
 const isPage = ({ header, socket }) => (
   typeof header === 'function' && !socket && !isBackgroundRequest(header));
 
+/** @param {Options} options */
+function purposeOf({ passive, socket }) {
+  if (socket) return 'socket';
+  return passive ? 'passive' : 'page';
+}
+
 class PublicSessions {
   #core;
   #check;
@@ -35,6 +43,7 @@ class PublicSessions {
   #maxAge;
   #secret;
   #userOf;
+  #labelOf;
   #sockets;
   /**
    * The adapter's cookie name, which the testing module's `login` needs.
@@ -61,6 +70,10 @@ class PublicSessions {
       throw new TypeError("the option user must be a function of the session's data");
     }
     this.#userOf = user && userFinder(user);
+    if ('impersonator' in options) {
+      throw new TypeError('this store has no option impersonator: call session.impersonate(user)');
+    }
+    this.#labelOf = labelFinder(options);
     this.#sockets = new Sockets(options);
   }
 
@@ -70,7 +83,7 @@ class PublicSessions {
     const settings = this.#settingsFor(value, options);
     const { cookie, device, isBearer, isSkipped, meta, socket } = settings;
     const isCookieless = options.canSetCookie?.() === false;
-    const purpose = socket ? 'socket' : 'page';
+    const purpose = purposeOf(options);
     let stored = await this.#core.open(cookie, purpose,
       () => this.#check(options.deviceCookie, meta, isBearer));
     if (isBearer && stored.isRefused) stored = this.#core.blank();
@@ -80,6 +93,7 @@ class PublicSessions {
     stored.join(scope);
     stored.hasSocketAccess = socket || isCookieless;
     stored.isBearer = isBearer;
+    stored.isPassive = Boolean(options.passive);
     stored.isPage = () => !isBearer && isPage(options);
     this.#prepare(stored, options.form);
     const session = new PublicSession(stored, settings);
@@ -102,6 +116,7 @@ class PublicSessions {
       isBearer, isSkipped, onCookie, socket,
       maxAge: this.#maxAge,
       userOf: this.#userOf,
+      labelOf: this.#labelOf,
     };
   }
 
@@ -112,7 +127,7 @@ class PublicSessions {
   #prepare(stored, form) {
     const secret = this.#secret;
     if (secret && form) stored.form = () => ({ ...form, secret });
-    if (stored.id && this.#userOf) hideFalseUser(stored, this.#userOf);
+    if (stored.id && this.#userOf) hideFalseUser(stored, this.#userOf, stored.shownUser);
   }
 
   beginLogin() {
@@ -125,13 +140,13 @@ class PublicSessions {
   }
 
   /** @type {api.Sessions['endDevice']} */
-  async endDevice(user, handle) {
-    return this.#core.endDevice(text(user), handle);
+  async endDevice(user, handle, options) {
+    return this.#core.endDevice(text(user), handle, reasonIn(options));
   }
 
   /** @type {api.Sessions['endAllDevices']} */
-  async endAllDevices(user) {
-    return this.#core.endAll(text(user));
+  async endAllDevices(user, options) {
+    return this.#core.endAll(text(user), undefined, undefined, reasonIn(options));
   }
 
   /** @type {api.Sessions['updateAllDevices']} */
@@ -139,11 +154,11 @@ class PublicSessions {
     const user = text(who);
     const caller = currentScope()?.explicit;
     const format = formatOf(this.#userOf);
-    const { count, changes } = await updateAll(this.#core, format, user, set, remove);
+    const update = await updateAll(this.#core, format, user, set, remove);
     const isOwn = caller instanceof PublicSession
       && PublicSession.coreOf(caller).sessions === this.#core;
-    if (isOwn) await PublicSession.applyOwnUpdate(caller, user, changes);
-    return count;
+    if (isOwn) await PublicSession.applyOwnUpdate(caller, update);
+    return update.count;
   }
 
   /** @type {api.Sessions['endedDevices']} */

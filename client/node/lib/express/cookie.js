@@ -41,7 +41,8 @@ function sendHeaders(state, args, writeHead) {
   const { id, user } = isSaved ? core : unsavedLogin(state);
   if (!isSaved) saveEarly(state, id, user);
   const { assigned, next } = ids;
-  if (id === core.id) chooseCookie(state);
+  if (state.isPassive()) ids.assigned = { id: undefined };
+  else if (id === core.id) chooseCookie(state);
   try {
     if (mayAdjust) return adjustCookie(state, writeHead);
     return writeHead();
@@ -134,7 +135,7 @@ function sendEnd(state, { hasSaved }, end) {
   const isLate = core.id ? core.isStale && core.id === ids.sent : core.isDeniedNewSession;
   if (isLate && ids.sent) withdrawCookie(res, ids.sent);
   // express-session's own save is needed only for an empty session under `saveUninitialized`.
-  site.ending = { req, isSaved: hasSaved || !ids.provisional };
+  site.ending = { req, isSaved: hasSaved || !ids.provisional || state.isPassive() };
   // Pin the session id, so that changes made after `res.end` cannot replace it.
   if (req.session && !ids.provisional) ids.assigned ??= { id: core.id || state.id };
   try {

@@ -4,6 +4,7 @@ const { takeOver } = require('../core/create');
 const { hideFalseUser } = require('../core/users');
 const { isOwnId } = require('../ids');
 const { isExpired, snapshot } = require('./data');
+const { endFalseImpersonation } = require('./save');
 
 /** @import { Session } from '../core/session' */
 /** @import { Purpose, Sessions } from '../core/sessions' */
@@ -60,7 +61,10 @@ class Reader {
       core = await this.#takeOver(id, this.#oldKeys, check);
     }
     if (device && !core.id) core = await device.choose(core, guestId, purpose);
-    if (core.id) hideFalseUser(core, this.#site.userOf);
+    const { impersonator, userOf } = this.#site;
+    if (impersonator.isFalse(core.data, core.user)) await endFalseImpersonation(core);
+    const isImpersonated = impersonator.markerIn(core.data) !== undefined;
+    if (core.id) hideFalseUser(core, userOf, isImpersonated ? core.shownUser : core.user);
     return core;
   }
 
@@ -72,11 +76,16 @@ class Reader {
 
   /** @param {string} id @param {OldKeys} oldKeys @param {Opening['check']} check */
   async #takeOver(id, oldKeys, check) {
-    const convert = (/** @type {any} */ old) => (
-      { data: snapshot(old), user: this.#site.userOf(old) });
-    const hadKey = await oldKeys.move(id, convert, async ({ data, user }) => {
+    const { impersonator, userOf } = this.#site;
+    const convert = (/** @type {any} */ old) => {
+      const data = snapshot(old);
+      const identity = impersonator.identify(userOf(old), data);
+      impersonator.correct(data, identity);
+      return { data, ...identity };
+    };
+    const hadKey = await oldKeys.move(id, convert, async ({ data, user, actingAs }) => {
       const moving = Object.assign(this.#sessions.blank(), { data });
-      if (!isExpired(data)) await takeOver(moving, { user, id }, oldKeys.since);
+      if (!isExpired(data)) await takeOver(moving, { user, id, actingAs }, oldKeys.since);
     });
     // Reread the session even if it had no connect-redis key: another worker may have migrated it.
     const core = await this.#sessions.open(id, 'page', check);

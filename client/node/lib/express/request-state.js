@@ -2,11 +2,14 @@
 // writes, and queues them. save.js decides what each write means.
 'use strict';
 const { promisify } = require('node:util');
+const { extendIfDue, extendIfSlow } = require('../core/extension');
+const { NOBODY, shownUserOf } = require('../core/impersonator');
 const { enterScope, scopeOf } = require('../core/scope');
 const { isBackgroundRequest, isEventStream, noCookie } = require('../headers');
 const { hasCode } = require('../link');
 const { hasChanges, isEmpty, snapshot } = require('./data');
 const { Ids } = require('./ids');
+const { hasStayedPassive, isMarked, rememberExpiry, seemsPassive, unmark } = require('./passive');
 const { attachSession, attachState, coreOf, resetSession, setCore } = require('./request');
 const { canSetCookie, responseOf, saveBeforeSending } = require('./response');
 const { Announced, DataSource, renewAsStored, writeForRequest } = require('./save');
@@ -14,6 +17,7 @@ const { isPoll, isSocket, readFor } = require('./sockets');
 const { Steps } = require('./steps');
 
 /** @import { Data } from '../core/fields' */
+/** @import { Identity } from '../core/impersonator' */
 /** @import { Session } from '../core/session' */
 /** @import { Callback } from '../answer' */
 /** @import { Site } from './store' */
@@ -27,8 +31,8 @@ class RequestState {
   #dataSource = DataSource.STORED;
   /** What the application has announced for the next save. @type {Write['event']} */
   #event;
-  /** The most recent logged-in user of this request's session. */
-  lastUser = '';
+  /** The most recent login of this request's session. */
+  #lastLogin = NOBODY;
   /** Whether the request has called Passport's logout, even if nobody was logged in. */
   #hasLoggedOut = false;
 
@@ -60,11 +64,38 @@ class RequestState {
     if (core.id === this.core.id) core.refusedId = refusedId;
     else this.ids.forget();
     this.core = core;
-    this.lastUser = core.user || this.lastUser;
+    this.#rememberLogin(data);
     this.#dataSource = DataSource.STORED;
     this.ids.assigned = undefined;
     this.#settleKind();
-    return attachSession(this.req, data, core);
+    const { req, res } = this;
+    const session = attachSession(req, data, core);
+    rememberExpiry(req);
+    if (res) extendIfSlow(core, res, () => seemsPassive(req));
+    return session;
+  }
+
+  /** @param {Data} data what the session stores */
+  #rememberLogin(data) {
+    const { user, actingAs } = this.core;
+    if (user) this.#lastLogin = { user, actingAs, marker: this.site.impersonator.markerIn(data) };
+  }
+
+  /** The user whom the application has last seen logged in. */
+  get lastUser() {
+    return shownUserOf(this.#lastLogin);
+  }
+
+  /** Whether the request is marked as passive, and has changed nothing. */
+  isPassive() {
+    const { core, ids, req } = this;
+    if (!isMarked(req) || !req.session) return false;
+    return (!core.id || core.id === ids.original) && !this.#isUnsaved();
+  }
+
+  /** Extends the session at the end of an ordinary request. Returns a promise only if it does. */
+  extend() {
+    return hasStayedPassive(this.req) ? undefined : extendIfDue(this.core);
   }
 
   /** Starts a new session for a request that has none. */
@@ -144,16 +175,16 @@ class RequestState {
   #chooseId({ isWanted } = {}) {
     const { core, ids } = this;
     if (ids.isDecided(core) || (core.id && !this.#canSetCookie())) return ids.next?.id;
-    const user = this.currentUser();
-    if (isWanted || this.#needsNewId(user)) ids.reserve(user, core);
+    const identity = this.#currentIdentity();
+    if (isWanted || this.#needsNewId(identity)) ids.reserve(identity.user, core);
     return ids.next?.id;
   }
 
-  /** @param {string} user the user that the data name */
-  #needsNewId(user) {
+  /** @param {Identity} identity according to the data */
+  #needsNewId({ user, actingAs }) {
     const { core } = this;
     if (!core.id || this.#eventFor(user)) return true;
-    if (user) return user !== core.user;
+    if (user) return user !== core.user || actingAs !== core.actingAs;
     // After `regenerate`, anonymous data cannot stay under an id that has been replaced or ended.
     return this.#isRegenerated && core.isStale;
   }
@@ -165,16 +196,30 @@ class RequestState {
     return this.#event ?? (isLogin ? Announced.LOGIN : undefined);
   }
 
-  currentUser() {
-    const { session } = this.req;
+  /** @param {Data} data */
+  #identityOf(data) {
+    const named = this.site.userOf(data);
+    const isLogin = this.#eventFor(named) === Announced.LOGIN;
+    return this.site.impersonator.identify(named, data, this.#lastLogin, isLogin);
+  }
+
+  /** Returns whose session `req.session` describes. @returns {Identity} */
+  #currentIdentity() {
+    const { core, req: { session } } = this;
     try {
-      if (this.site.userOf(session) === this.core.user) return this.core.user;
+      const identity = this.#identityOf(session);
+      if (identity.user === core.user && identity.actingAs === core.actingAs) return identity;
     } catch { /* An id such as MongoDB's ObjectId only becomes a string in the snapshot. */ }
     try {
-      return this.site.userOf(snapshot(session));
+      return this.#identityOf(snapshot(session));
     } catch {
-      return this.core.user; // Ignore the error here, because saving the session will report it.
+      return core; // Ignore the error here, because saving the session will report it.
     }
+  }
+
+  /** Returns the owner of the session according to its data. */
+  currentUser() {
+    return this.#currentIdentity().user;
   }
 
   #canSetCookie() {
@@ -196,7 +241,8 @@ class RequestState {
     await this.steps.pending;
     const id = (!this.#isRegenerated && coreOf(session)?.id) || session.id;
     if (this.res?.headersSent) this.core.hasSocketAccess = true;
-    const purpose = this.core.hasSocketAccess ? this.core.socketPurpose : 'page';
+    const ofPage = isMarked(this.req) ? 'passive' : 'page';
+    const purpose = this.core.hasSocketAccess ? this.core.socketPurpose : ofPage;
     readFor(this.site, purpose, () => load(id));
   }
 
@@ -206,6 +252,7 @@ class RequestState {
     if (this.res?.headersSent) core.hasSocketAccess = true;
     core.device = this.device;
     if (req.headers) core.meta = () => site.meta(req);
+    core.findLabel = () => site.labelOf(core.data, req);
     core.form = () => (
       { secret: site.secret.keyFor(req), method: req.method, url: req.originalUrl ?? req.url });
     return this.steps.add(step);
@@ -226,12 +273,16 @@ class RequestState {
     const { session } = this.req;
     try {
       const data = snapshot(session);
+      const identity = this.#identityOf(data);
+      this.site.impersonator.correct(data, identity);
       const isDiscarded = this.#isLeftEmpty(data, isImplicit);
       let id;
       if (!isDiscarded) id = this.#deliverableId();
-      const user = this.site.userOf(data);
+      const { user, actingAs, hasLoggedIn } = identity;
+      // Without a user, the request keeps the key, or a customer who follows would be logged in.
+      if (user) this.site.impersonator.correct(session, identity);
       const wanted = {
-        data, user, id, isImplicit, isDiscarded, mayDeriveId: false,
+        data, user, actingAs, hasLoggedIn, id, isImplicit, isDiscarded, mayDeriveId: false,
         event: this.#eventFor(user), dataSource: this.#dataSource, hadUser: this.lastUser !== '',
       };
       this.#event = undefined;
@@ -263,8 +314,10 @@ class RequestState {
     const { core, ids } = this;
     wanted.mayDeriveId = !ids.isFinal(wanted.id);
     this.#queued.delete(wanted.data);
+    const before = core.stored;
     await writeForRequest(this, wanted);
-    this.lastUser = core.user || this.lastUser;
+    if (core.stored !== before) unmark(this.req);
+    this.#rememberLogin(wanted.data);
     if (session !== this.req.session) return;
     ids.afterWrite(core, wanted);
     this.#dataSource = DataSource.STORED;
@@ -358,6 +411,7 @@ class RequestState {
   /** @param {string} key @param {number} by */
   async increment(key, by) {
     const { session } = this.req;
+    unmark(this.req);
     if (!this.core.id) session[key] ??= 0;
     /** @type {Promise<void> | undefined} */
     let saving;
@@ -374,21 +428,20 @@ class RequestState {
 
   /**
    * Applies the changes of `updateAllDevices` to the calling request's session.
-   * @param {string} user @param {import('../core/fields').Changes} changes
+   * @param {import('../core/update-all').Update} update
    */
-  applyOwnUpdate(user, changes) {
-    return this.#enqueue(async () => {
-      if (this.core.user !== user) return;
-      await this.core.applyOwnUpdate(changes, this.req.session ?? {}, ...this.#queued);
-    });
+  applyOwnUpdate(update) {
+    return this.#enqueue(() => (
+      this.core.applyOwnUpdate(update, this.req.session ?? {}, ...this.#queued)));
   }
 
   /** Saves a pending login or logout that the application made by changing the data. */
   async saveUser() {
     await this.steps.pending;
     if (!this.req.session) return;
-    const user = this.currentUser();
-    const isPending = user !== this.core.user || (user && this.#eventFor(user));
+    const { user, actingAs } = this.#currentIdentity();
+    const isPending = user !== this.core.user || actingAs !== this.core.actingAs
+      || (user && this.#eventFor(user));
     if (isPending) await this.save({ isImplicit: true });
   }
 
@@ -410,6 +463,8 @@ class RequestState {
     // The cookie has two ids after a lost reply, and the response replaces it with the valid one.
     // First make sure that no other request has renewed that id meanwhile.
     if (!last && this.ids.isPair && this.core.id) last = this.#enqueue(() => this.core.confirmId());
+    // express-session calls `touch` only for the id of its own cookie, which a guest lacks.
+    if (this.device?.isGuest && !seemsPassive(this.req)) extendIfDue(this.core);
     return this.steps.finish(last);
   }
 

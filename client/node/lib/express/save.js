@@ -3,9 +3,12 @@
 // own saves begin at `writeForRequest`, which also handles their failures.
 'use strict';
 const { droppedLogin } = require('../core/auth-age');
+const { shownUserOf } = require('../core/impersonator');
+const { Reason } = require('../core/reasons');
 const { noCookie } = require('../headers');
 const { hasCode, noSession, unless } = require('../link');
 const { isEmpty, isExpired } = require('./data');
+const { isMarked } = require('./passive');
 const { canSetCookie } = require('./response');
 
 /** @import { Data } from '../core/fields' */
@@ -22,6 +25,8 @@ const SaveKind = Object.freeze({
   LOGIN: 'login',
   /** The application has called `store.reauth`. */
   REAUTH: 'reauth',
+  /** The session's owner begins to act as another user, or returns to himself. */
+  IMPERSONATE: 'impersonate',
   /** The data no longer name a user. The session goes on anonymously. */
   END_LOGIN: 'end login',
   /** The cookie has expired, or a logout has left no data. The session ends. */
@@ -39,7 +44,9 @@ const DataSource = Object.freeze({
 /**
  * @typedef {object} Write
  * @property {Data} data
- * @property {string} user the user id found in the session data
+ * @property {string} user the session's owner according to the data
+ * @property {string} [actingAs] whom he impersonates according to them
+ * @property {boolean} [hasLoggedIn] whether a password login has ended an impersonation
  * @property {string} [id] the new session id for the browser, required to create a session or log
  *   in
  * @property {typeof Announced[keyof Announced]} [event]
@@ -51,19 +58,37 @@ const DataSource = Object.freeze({
  *   the application has not read yet
  */
 
+/**
+ * Whether a save by the session's owner begins or ends an impersonation. Passport's login may be
+ * the application's way to do either.
+ * @param {Session} session @param {Write} wanted
+ */
+function switchesShownUser(session, { actingAs = '', event, hasLoggedIn }) {
+  if (hasLoggedIn) return false;
+  return actingAs !== session.actingAs || Boolean(actingAs && event);
+}
+
 /** @param {Session} session @param {Write} wanted */
-function classifySave(session, { data, user, event, isDiscarded }) {
+function classifySave(session, wanted) {
+  const { data, user, event, isDiscarded } = wanted;
   if (isExpired(data) || isDiscarded) return SaveKind.LOG_OUT;
   if (user !== session.user) return user ? SaveKind.LOGIN : SaveKind.END_LOGIN;
+  if (switchesShownUser(session, wanted)) return SaveKind.IMPERSONATE;
   if (!user || !event) return SaveKind.MERGE;
   return event === Announced.REAUTH ? SaveKind.REAUTH : SaveKind.LOGIN;
 }
 
 /**
  * Stores the data. Fails with NOSESSION if another request has ended the session or its login.
- * @param {Session} session @param {Write} wanted @returns {Promise<unknown>}
+ * @param {import('./store').Site} site @param {Session} session @param {Write} wanted
+ * @returns {Promise<unknown>}
  */
-async function write(session, wanted) {
+async function write(site, session, wanted) {
+  if (wanted.actingAs && wanted.user !== session.user) {
+    // The application may have logged the customer in, and named the impersonator only afterwards.
+    if (session.user) await endFalseImpersonation(session);
+    throw site.impersonator.refusal();
+  }
   const newId = wanted.id === session.id ? undefined : wanted.id;
   session.data = wanted.data;
   switch (classifySave(session, wanted)) {
@@ -73,12 +98,22 @@ async function write(session, wanted) {
       return session.login(wanted.user, loginId(wanted, newId));
     case SaveKind.REAUTH:
       return session.reauth(loginId(wanted, newId));
+    case SaveKind.IMPERSONATE:
+      return session.impersonate(shownUserOf(wanted), loginId(wanted, newId));
     case SaveKind.END_LOGIN:
       await session.removeUser();
       return merge(session, wanted, newId);
     case SaveKind.LOG_OUT:
       return session.logOut();
   }
+}
+
+/** Ends a session whose data name an impersonator who does not own it. @param {Session} session */
+async function endFalseImpersonation(session) {
+  const { id, sessions, user } = session;
+  await session.discard();
+  session.data = {};
+  if (user) await sessions.explain(id, Reason.FALSE_IMPERSONATOR);
 }
 
 /**
@@ -141,7 +176,7 @@ async function writeForRequest(state, wanted) {
   const { core } = state;
   const mustTouch = needsTouch(state, wanted);
   try {
-    await write(core, wanted);
+    await write(state.site, core, wanted);
     if (mustTouch && core.id) await core.touch();
   } catch (error) {
     await rescueSentId(state, core, wanted.id);
@@ -155,7 +190,7 @@ async function writeForRequest(state, wanted) {
  * @param {RequestState} state @param {Write} wanted
  */
 function needsTouch({ core, req, res }, { data, id, isImplicit }) {
-  if (isImplicit || id) return false;
+  if (isImplicit || id || isMarked(req)) return false;
   const isAnonymousPage = !core.user && canSetCookie(req, res);
   return !isAnonymousPage && !core.changedKeys(data).length;
 }
@@ -183,4 +218,6 @@ function isDroppedSilently({ id, isImplicit, dataSource }, error) {
   return isImplicit && !id && dataSource === DataSource.STORED && hasCode(error, 'NOSESSION');
 }
 
-module.exports = { Announced, DataSource, renewAsStored, write, writeForRequest };
+module.exports = {
+  Announced, DataSource, endFalseImpersonation, renewAsStored, write, writeForRequest,
+};

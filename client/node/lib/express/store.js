@@ -3,7 +3,11 @@
 const expressSession = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
 const { addOlderNames } = require('../compat/older-names');
+const { extendIfDue, secondsLeft, timeLeft } = require('../core/extension');
+const { Impersonator } = require('../core/impersonator');
 const { checkLoginMarker } = require('../core/login-marker');
+const { labelFinder } = require('../core/meta');
+const { reasonIn } = require('../core/reasons');
 const { beginLogin, currentScope, runningScope, scopeOf } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
 const { updateAll } = require('../core/update-all');
@@ -18,6 +22,7 @@ const {
 } = require('./data');
 const { showingRequests } = require('./middleware');
 const { OldKeys } = require('./old-keys');
+const { isMarked, markPassive, seemsPassive } = require('./passive');
 const { Reader } = require('./reader');
 const { coreOf, setCore, stateOf } = require('./request');
 const { RequestState } = require('./request-state');
@@ -34,6 +39,8 @@ const { forSockets } = require('./sockets');
 /**
  * @typedef {object} Site The state shared by all requests of one store.
  * @property {import('../core/users').UserOf} userOf
+ * @property {Impersonator} impersonator
+ * @property {(data: object, req: any) => Promise<string>} labelOf
  * @property {(message: string) => void} warn
  * @property {(req: any) => Record<string, string | undefined>} meta
  * @property {Secret} secret
@@ -55,6 +62,19 @@ const { forSockets } = require('./sockets');
 function forgetUnreadId(req, sid) {
   if (req && !req.session && req.sessionID === sid) req.sessionID = undefined;
 }
+
+/**
+ * Answers the `touch` or needless `set` with which express-session ends a response.
+ * @param {any} req @param {Callback} [callback]
+ */
+function extendAtEnd(req, callback) {
+  const extending = stateOf(req).extend();
+  return extending ? answer(extending, callback) : callback?.();
+}
+
+/** Returns the purpose of a `get` with a callback, which express-session may have made.
+ * @param {any} req the running request, if it is known @returns {Purpose} */
+const purposeFor = (req) => (isMarked(req) && !req.session ? 'passive' : 'undecided');
 
 class CloakroomStore extends expressSession.Store {
   #options;
@@ -88,6 +108,8 @@ class CloakroomStore extends expressSession.Store {
     if (options.takeOver) this.#oldKeys = new OldKeys(options.takeOver, this.#sessions, options);
     this.#site = {
       userOf: userFinder(options.user ?? ((data) => passportId(data.passport?.user))),
+      impersonator: new Impersonator(options.impersonator),
+      labelOf: labelFinder(options),
       warn: options.warn ?? console.warn,
       meta: options.meta ?? defaultMeta,
       secret: new Secret(this),
@@ -173,10 +195,11 @@ class CloakroomStore extends expressSession.Store {
 
   /** @param {string} sid @param {Callback} [callback] */
   get(sid, callback) {
-    const purpose = this.#site.purpose ?? (callback ? 'unknown' : undefined);
+    const { opening } = this.#site;
+    const req = opening?.req ?? currentScope()?.req;
+    const purpose = this.#site.purpose ?? (callback && purposeFor(req));
     /** @type {import('../core/session').Session | undefined} */
     let notFound;
-    const { opening } = this.#site;
     const reading = this.#open(sid, purpose, opening).then((core) => {
       if (core.id) return setCore(withExpiry(core.data), core);
       if (opening || !core.isRefused) notFound = core;
@@ -185,24 +208,35 @@ class CloakroomStore extends expressSession.Store {
       return checkLoginMarker(core).then(() => null);
     });
     return answer(reading, callback && ((error, data) => {
-      if (error) forgetUnreadId(opening?.req ?? currentScope()?.req, sid);
+      if (error) forgetUnreadId(req, sid);
       this.#notFound = notFound;
       try {
         callback(error, data);
       } finally {
         // If `generate` has not taken the result, the application has called `get` itself.
-        if (purpose === 'unknown' && this.#notFound && !this.#socketSessions.get(sid)) {
+        if (purpose === 'undecided' && this.#notFound && !this.#socketSessions.get(sid)) {
           this.#notFound.reportReuse().catch(() => {});
         }
         this.#notFound = undefined;
+        if (data) this.#extendUnlessPage(coreOf(data));
       }
     }));
+  }
+
+  /**
+   * Extends a session at once unless it is a page's, whose response does that when it ends.
+   * @param {any} core the session that `get` has read
+   */
+  #extendUnlessPage(core) {
+    if (core.stored.unextendedMs === undefined) return;
+    const own = this.#findState(core.scope?.req ?? currentScope()?.req);
+    if (!own?.res || own.core.id !== core.id) extendIfDue(core);
   }
 
   /** @param {string} id @param {Purpose} [purpose] @param {Opening} [opening] */
   #open(id, purpose, opening) {
     // The request is reading its own session if the middleware or `session.reload` called `get`.
-    const isOwn = opening || purpose === 'page' || purpose === 'reload' || purpose === 'outdated';
+    const isOwn = opening || (this.#site.purpose && purpose !== 'socket');
     if (isOwn) return this.#reader.open(id, purpose, opening);
     return this.#reader.openById(id, purpose);
   }
@@ -210,7 +244,9 @@ class CloakroomStore extends expressSession.Store {
   /** @param {string} sid @param {any} session @param {Callback} [callback] */
   set(sid, session, callback) {
     const { ending } = this.#site;
-    if (ending?.isSaved && ending.req.session === session) return callback?.();
+    if (ending?.isSaved && ending.req.session === session) {
+      return extendAtEnd(ending.req, callback);
+    }
     const state = this.#findState(session.req);
     if (state && session === session.req.session) {
       const ownId = state.idToSave(session);
@@ -231,13 +267,17 @@ class CloakroomStore extends expressSession.Store {
     if (!core.id && (core.isRefused || core.replaced)) {
       throw new CloakroomError('NOSESSION no such session');
     }
-    await write(core, { data, user: this.#site.userOf(data), id: sid });
+    const { impersonator, labelOf, userOf } = this.#site;
+    const identity = impersonator.identify(userOf(data), data);
+    impersonator.correct(data, identity);
+    if (core !== loaded) core.findLabel = () => labelOf(data, undefined);
+    await write(this.#site, core, { data, ...identity, id: sid });
   }
 
   /** @param {string} sid @param {any} session @param {Callback} [callback] */
   touch(sid, session, callback) {
-    // The request's own session needs no touch, because loading it restarted its idle timeout.
-    if (this.#site.ending?.req.sessionID === sid) return callback?.();
+    const { ending } = this.#site;
+    if (ending?.req.sessionID === sid) return extendAtEnd(ending.req, callback);
     const data = { cookie: session?.cookie };
     if (isExpired(data)) return this.destroy(sid, callback);
     return answer(this.#touchById(sid, data).catch(unless('NOSESSION')), callback);
@@ -314,6 +354,21 @@ class CloakroomStore extends expressSession.Store {
     return this.#requireState(req).reauth();
   }
 
+  /** @type {api.CloakroomStore['passive']} */
+  passive(req, _, next) {
+    markPassive(req);
+    next?.();
+  }
+
+  /** @type {api.CloakroomStore['endsIn']} */
+  async endsIn(req) {
+    const state = this.#requireState(req);
+    await state.steps.pending;
+    const { id, stored } = state.core;
+    const isAboutToExtend = stored.unextendedMs !== undefined && !seemsPassive(req);
+    return secondsLeft(await timeLeft(this.#sessions, id, isAboutToExtend));
+  }
+
   /** @param {any} who
    * @returns {Promise<{user: string, core?: import('../core/session').Session}>} */
   async #identify(who) {
@@ -322,7 +377,7 @@ class CloakroomStore extends expressSession.Store {
     await state.saveUser();
     const { core } = state;
     // After `req.session.destroy()`, the request still identifies its former user.
-    return who.session ? { user: core.user, core } : { user: state.lastUser };
+    return who.session ? { user: core.shownUser, core } : { user: state.lastUser };
   }
 
   /** @type {api.CloakroomStore['devices']} */
@@ -333,23 +388,24 @@ class CloakroomStore extends expressSession.Store {
   }
 
   /** @type {api.CloakroomStore['endDevice']} */
-  async endDevice(who, handle) {
+  async endDevice(who, handle, options) {
     const { user } = await this.#identify(who);
-    return this.#sessions.endDevice(user, handle);
+    return this.#sessions.endDevice(user, handle, reasonIn(options));
   }
 
   /** @type {api.CloakroomStore['endOtherDevices']} */
-  async endOtherDevices(req) {
+  async endOtherDevices(req, options) {
     const { core } = await this.#identify(req);
-    if (core) return core.endOtherDevices();
-    return this.endAllDevices(req);
+    if (core) return core.endOtherDevices(reasonIn(options));
+    return this.endAllDevices(req, options);
   }
 
   /** @type {api.CloakroomStore['endAllDevices']} */
-  async endAllDevices(who) {
+  async endAllDevices(who, options) {
     const { user, core } = await this.#identify(who);
-    const count = await this.#sessions.endAll(user, undefined, this.#findState(who)?.scope);
-    if (user && core) {
+    const scope = this.#findState(who)?.scope;
+    const count = await this.#sessions.endAll(user, undefined, scope, reasonIn(options));
+    if (user && core?.user === user) {
       const state = this.#requireState(who);
       if (count > 0) core.hasEndedOwnSession = true;
       await state.destroy().finally(() => state.clear());
@@ -360,11 +416,12 @@ class CloakroomStore extends expressSession.Store {
   /** @type {api.CloakroomStore['updateAllDevices']} */
   async updateAllDevices(who, set, remove) {
     const { user } = await this.#identify(who);
-    const format = { userOf: this.#site.userOf, reserved: RESERVED_KEYS };
-    const { count, changes } = await updateAll(this.#sessions, format, user, set, remove);
+    const { impersonator, userOf } = this.#site;
+    const format = { userOf, reserved: [...RESERVED_KEYS, impersonator.key] };
+    const update = await updateAll(this.#sessions, format, user, set, remove);
     const caller = this.#findState(typeof who === 'object' ? who : runningScope()?.req);
-    await caller?.applyOwnUpdate(user, changes);
-    return count;
+    await caller?.applyOwnUpdate(update);
+    return update.count;
   }
 
   /** @type {api.CloakroomStore['whyEnded']} */

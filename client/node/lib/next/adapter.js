@@ -85,8 +85,8 @@ function cloakroom({ client, ...options }, next = requestApi) {
     const { state, open } = await currentRequest();
     state.isUsed = true;
     const { session } = await open();
-    const { user, data, wrongDevice } = session;
-    const json = JSON.stringify({ user, data, wrongDevice });
+    const { user, impersonator, data, wrongDevice } = session;
+    const json = JSON.stringify({ user, impersonator, data, wrongDevice });
     return JSON.parse(json, (_, value) => Object.freeze(value));
   }
 
@@ -123,6 +123,7 @@ function cloakroom({ client, ...options }, next = requestApi) {
       if (answer) return new Response(answer.body, answer);
       const { state, res, open } = await currentRequest();
       state.isInProxy = true;
+      state.url ||= request.url.replace(/^\w+:\/\/[^/]*/, '');
       try {
         // Open the session here, so that static pages also extend the cookie. A read error is only
         // reported to code that uses the session.

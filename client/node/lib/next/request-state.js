@@ -8,7 +8,7 @@ const { beforeHeaders } = require('./responses');
 /** @import { ServerResponse } from 'node:http' */
 /** @import { Header } from '../headers' */
 /** @import { AddedHeaders, Exchange, exchangesFor } from '../explicit/exchange' */
-/** @typedef {ReturnType<typeof exchangesFor<{headers: Headers}>>} Exchanges */
+/** @typedef {ReturnType<typeof exchangesFor<import('../../next').RequestInfo>>} Exchanges */
 /** @typedef {Awaited<ReturnType<typeof import('next/headers').cookies>>} Jar */
 
 /**
@@ -51,11 +51,14 @@ class RequestState {
   /** Whether the application has read the session. If so, shared caches must not store the page. */
   isUsed = false;
   isInProxy = false;
+  /** The request's path and query, or empty if neither Node's request nor the proxy has told it. */
+  url;
 
   /** @param {Exchanges} exchanges @param {ServerResponse} [res] Node's response, if available */
   constructor(exchanges, res) {
     this.#exchanges = exchanges;
     this.#res = res;
+    this.url = res?.req.url ?? '';
     if (res) addAtWriteHead(res, () => this.#finalHeaders(res));
   }
 
@@ -67,7 +70,7 @@ class RequestState {
     const method = res?.req.method ?? 'POST';
     const current = this.#credentials(jar, http.header('cookie'));
     this.#precedesAction = method === 'POST' && isWritable(jar);
-    const opening = this.#exchanges.open({ headers }, {
+    const opening = this.#exchanges.open({ headers, url: this.url }, {
       ...http,
       method,
       // All Server Actions of a page share its path, which is unknown without Node's request.
@@ -81,7 +84,9 @@ class RequestState {
     // Next.js drops the cookies of the requests that it sends to itself.
     if (headers.has('x-action-redirect') || headers.has('x-action-forwarded')) return opening;
     return opening.then(async (exchange) => {
-      if (res?.headersSent || !exchange.session.needsCommit) return exchange;
+      // A passive request extends the cookie after all if it changes the session.
+      const mayExtend = exchange.isPassive || exchange.session.needsCommit;
+      if (res?.headersSent || !mayExtend) return exchange;
       // Extend the cookie just before the headers are sent, so that it cannot overwrite the cookie
       // of a login made during rendering.
       if (res) beforeHeaders(res, () => this.#finish(exchange));

@@ -85,8 +85,8 @@ class SocketIo {
     // Verify the user, because Socket.IO's connection state recovery restores a socket's rooms and
     // data regardless of its cookie.
     if (socket.pid && session) {
-      data.cloakroomUser ||= session.user;
-      if (data.cloakroomUser !== session.user) {
+      data.cloakroomUser ||= session.shownUser;
+      if (data.cloakroomUser !== session.shownUser) {
         close(conn, [socket], session.awaitsCookie ? 'reauth' : 'ended');
       }
     }
@@ -110,7 +110,7 @@ class SocketIo {
     const sockets = new Set();
     const watching = this.#watcher.watch(session, (reason) => close(conn, [...sockets], reason),
       (login) => Object.assign(connection, { login }));
-    const connection = { sockets, watching, user: session?.user };
+    const connection = { sockets, watching, user: session?.shownUser };
     this.#connections.set(conn, connection);
     const events = delayEvents(socket.client);
     watching.then(({ reason }) => {

@@ -1,5 +1,6 @@
 import { cloakroom } from 'cloakroom-session/next';
 import { createClient } from 'redis';
+import { isPassive } from './pages';
 
 declare module 'cloakroom-session/core' {
   interface SessionData {
@@ -25,5 +26,7 @@ export const { getSession, withSession, createProxy, sessions } = cloakroom({
   namespace: STORE_NAMESPACE,
   maxAge: 14 * 86400,
   secret: 'only for tests',
+  passive: ({ url }) => isPassive(url),
+  label: (data, user) => process.env.STORE_LABEL && `${user}@Example.org`,
   bindToDevice: DEVICE_MAX_AGE ? { maxAge: Number(DEVICE_MAX_AGE) } : false,
 });

@@ -1,0 +1,72 @@
+// Works out whose session a save stores, and the meta that says so. The frameworks give each new id
+// a new session, so a request carries the impersonation and the label from its last one.
+'use strict';
+const { ACTING_AS, LABEL, ifChanged } = require('../core/meta');
+
+/** @import { Identity } from '../core/impersonator' */
+/** @import { Read } from './records' */
+/** @import { RequestState } from './request-state' */
+/** @import { Save, Write } from './save' */
+
+/**
+ * Finds the owner in the data of a write, and corrects the impersonator's key in them.
+ * @param {RequestState} request @param {Read | undefined} read @param {Write} write
+ * @returns {Promise<Identity & {previous: Identity, isLogin: boolean}>} `isLogin` says whether
+ *   Passport or `beginLogin` has announced one
+ */
+async function ownerOf(request, read, write) {
+  const { records } = request;
+  const { impersonator } = records;
+  const previous = read?.user ? { ...read } : request.lastLogin;
+  const named = await records.userOf(write.fields);
+  const isLogin = request.takePassportLogin(named) || (request.hasBegunLogin && !read?.user);
+  if (impersonator.key === undefined) return { user: named, previous, isLogin };
+  const data = await records.decode(write.fields);
+  const identity = impersonator.identify(named, data, previous, isLogin);
+  if (impersonator.markerIn(data) !== identity.marker) {
+    impersonator.correct(data, identity);
+    write.fields = records.encode(data);
+    // Without a user, the request keeps the key, or a customer who follows would be logged in.
+    if (named) impersonator.correct(write.session, identity);
+  }
+  return { ...identity, previous, isLogin };
+}
+
+/**
+ * Returns the store's own meta for a save that begins a session or a login, or ends a login.
+ * @param {Save} save @returns {Promise<Record<string, string | undefined>>}
+ */
+async function metaOfLogin({ request, base, user, actingAs, previous, isLogin, write }) {
+  const { left } = request;
+  const isSameOwner = user !== '' && user === previous.user;
+  const carried = (user && left?.user === user && left.label) || '';
+  const mayAsk = user && !actingAs && (isLogin || !carried);
+  const label = (mayAsk && await write.findLabel()) || carried;
+  // An empty entry clears what the session has. In a new one, it says that the owner has left.
+  const hadActingAs = isSameOwner ? previous.actingAs : base.actingAs;
+  const hadLabel = base.user ? left?.label : undefined;
+  return {
+    [ACTING_AS]: actingAs || ifChanged(hadActingAs, ''), [LABEL]: label || ifChanged(hadLabel, ''),
+  };
+}
+
+/**
+ * Tells the request when Passport logs in. Its data may look like those of a renewal.
+ * @param {any} req @param {RequestState} request
+ */
+function watchPassport(req, request) {
+  let manager = req._sessionManager;
+  const logIn = (/** @type {unknown[]} */ ...args) => {
+    request.isInPassportLogin = true;
+    manager.logIn(...args);
+  };
+  Object.defineProperty(req, '_sessionManager', {
+    configurable: true,
+    get: () => manager && Object.assign(Object.create(manager), { logIn }),
+    set(given) {
+      manager = given;
+    },
+  });
+}
+
+module.exports = { metaOfLogin, ownerOf, watchPassport };

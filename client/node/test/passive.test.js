@@ -1,0 +1,138 @@
+// Passive requests beyond the contract in tests/stores: the ways that work with connect-redis,
+// cookies, and Fastify.
+'use strict';
+const assert = require('node:assert/strict');
+const { test } = require('node:test');
+const { CloakroomStore, DropInStore } = require('cloakroom-session');
+const { Sessions } = require('cloakroom-session/core');
+const { RedisStore } = require('connect-redis');
+const { connect } = require('./server');
+const { call, inTurn, put, site, user } = require('./site');
+
+const DAY_MS = 86400000;
+const link = { args: ['--test-mode', 'yes'] };
+const cookie = { maxAge: 8 * DAY_MS };
+
+/** Lets days pass for the server and for the application. */
+function clock(t, client) {
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
+  return async (days) => {
+    t.mock.timers.tick(days * DAY_MS);
+    await client.sendCommand(['TEST.ADVANCE', String(days * DAY_MS)]);
+  };
+}
+
+/** Each way gets the request of a poll. The last one is none, and shows that the test can tell. */
+const WAYS = {
+  'drops req.session': (req) => { req.session = null; },
+  'replaces req.session.touch': (req) => { req.session.touch = () => {}; },
+  "replaces the store's touch": ({ sessionStore: store }) => {
+    store.touch = (id, session, done) => {
+      delete store.touch;
+      done();
+    };
+  },
+  'only reads': () => {},
+};
+
+for (const [name, way] of Object.entries(WAYS)) {
+  test(`a poll that ${name} extends the session only if it does with connect-redis`, async (t) => {
+    const client = await connect(t, undefined, link);
+    const pass = clock(t, client);
+    for (const Store of [RedisStore, CloakroomStore, DropInStore]) {
+      const { after } = await site(t, { Store, client, user, middleware: { cookie } });
+      const ana = await after(put({ userId: 'ana' }));
+      await pass(5);
+      await ana.run(way);
+      await pass(5);
+      const expected = name === 'only reads' ? 'ana' : null;
+      assert.equal(await ana.run((req) => user(req.session)), expected, Store.name);
+    }
+  });
+}
+
+const EAGER = { cookie, rolling: true, resave: true, saveUninitialized: true };
+const daysLeft = async (store, req) => Math.round(await store.endsIn(req) / 86400);
+
+for (const Store of [CloakroomStore, DropInStore]) {
+  test(`${Store.name}: only a change makes a passive request save or set a cookie`, async (t) => {
+    const { after, client, server, store } = await site(t,
+      { Store, user, link, middleware: EAGER });
+    const pass = clock(t, client);
+    const { passive } = store;
+    const hasCookie = (browser) => browser.headers.has('set-cookie');
+    assert.deepEqual([hasCookie(await after((req) => passive(req))), await store.length()],
+      [false, 0]);
+    const ana = await after(put({ userId: 'ana' }));
+    const left = () => ana.run(inTurn((req) => passive(req), (req) => daysLeft(store, req)));
+    await pass(3);
+    for (const page of [() => {}, (req, res) => void res.writeHead(200),
+      (req) => call(req.session, 'save'), (req) => call(req.session, 'reload')]) {
+      await ana.run(inTurn((req) => passive(req), page));
+      assert.deepEqual([hasCookie(ana), await left()], [false, 5], String(page));
+    }
+    server.prependOnceListener('request', (req) => passive(req));
+    await ana.run(() => {});
+    assert.deepEqual([hasCookie(ana), await left()], [false, 5], 'marked before the read');
+    await ana.run(inTurn((req) => passive(req), put({ cart: 1 })));
+    assert.deepEqual([hasCookie(ana), await left()], [true, 8]);
+    await pass(3);
+    assert.deepEqual([await ana.run((req) => daysLeft(store, req)), await left()], [8, 8]);
+  });
+}
+
+test("CloakroomStore: the application's own get extends a session", async (t) => {
+  const { after, client, send, store } = await site(t, { user, link, middleware: { cookie } });
+  const ana = await after(put({ userId: 'ana' }));
+  await clock(t, client)(3);
+  await call(store, 'get', ana.id);
+  assert.ok((await send('SESSION.LOAD', 'shop', ana.id, 'WITHTTL'))[5] > 7 * DAY_MS);
+});
+
+const FASTIFY = {
+  'the plugin': (app, client) => {
+    app.register(require('cloakroom-session/fastify'),
+      { client, namespace: 'shop', maxAge: cookie.maxAge / 1000 });
+    return { route: { config: { passive: true } }, endsIn: (request) => request.session.endsIn() };
+  },
+  DropInStore: (app, client) => {
+    const store = new DropInStore({ client, namespace: 'shop' });
+    app.register(require('@fastify/cookie')).register(require('@fastify/session'),
+      { store, secret: 's'.repeat(32), cookie: { ...cookie, secure: false } });
+    return { route: { onRequest: store.passive }, endsIn: (request) => store.endsIn(request) };
+  },
+};
+
+for (const [name, setUp] of Object.entries(FASTIFY)) {
+  test(`Fastify with ${name}: a passive route extends nothing unless it writes`, async (t) => {
+    const client = await connect(t, undefined, link);
+    const app = require('fastify')();
+    const { route, endsIn } = setUp(app, client);
+    app.get('/', route, async (request) => {
+      if (request.query.cart) request.session.cart = request.query.cart;
+      return Math.round(await endsIn(request) / 86400);
+    });
+    await app.ready();
+    const pass = clock(t, client);
+    assert.deepEqual((await app.inject('/')).cookies, []);
+    const [{ name: key, value }] = (await app.inject('/?cart=1')).cookies;
+    const visit = async (url) => {
+      const response = await app.inject({ url, cookies: { [key]: value } });
+      return [response.json(), response.cookies.length];
+    };
+    await pass(3);
+    assert.deepEqual([await visit('/'), await visit('/')], [[5, 0], [5, 0]]);
+    assert.deepEqual([(await visit('/?cart=2'))[1], await visit('/')], [1, [8, 0]]);
+  });
+}
+
+test('the core: endsIn counts a cookie that ends before its session', async (t) => {
+  const client = await connect(t, undefined, link);
+  const sessions = new Sessions({ client, namespace: 'shop', maxAge: cookie.maxAge / 1000 });
+  const session = await sessions.open();
+  await session.login('ana');
+  await clock(t, client)(3);
+  await sessions.open(session.id); // extends only the session, because nothing commits it
+  const poll = await sessions.open(session.id, { passive: true });
+  assert.deepEqual([Math.round(await poll.endsIn() / 86400), await poll.commit()], [5, undefined]);
+});
