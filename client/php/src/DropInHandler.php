@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom;
 
+use Cloakroom\DropIn\DeviceCalls;
 use Cloakroom\DropIn\Fields;
 use Cloakroom\DropIn\Lock;
 use Cloakroom\DropIn\Passive;
@@ -266,19 +267,19 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     public function endDevice(string $handle, string|int|null $user = null, ?string $reason = null): bool
     {
         $user = $this->named($user);
-        return $this->request()->revoke($user, ['HANDLE', 1, $handle], $reason ?? Users::DEVICE_ENDED) > 0;
+        return $this->deviceCalls()->revoke($user, ['HANDLE', 1, $handle], $reason ?? Users::DEVICE_ENDED) > 0;
     }
 
     /** Logs out the user's other devices, and returns the number of ended sessions. */
     public function endOtherDevices(?string $reason = null): int
     {
-        return $this->request()->revokeOthers($this->named(), session_id(), $reason ?? Users::OTHERS_ENDED);
+        return $this->deviceCalls()->revokeOthers($this->named(), session_id(), $reason ?? Users::OTHERS_ENDED);
     }
 
     /** Logs the user out everywhere, and returns the number of ended sessions. */
     public function endAllDevices(string|int|null $user = null, ?string $reason = null): int
     {
-        return $this->request()->revoke($this->named($user), ['ALL'], $reason ?? Users::ALL_ENDED);
+        return $this->deviceCalls()->revoke($this->named($user), ['ALL'], $reason ?? Users::ALL_ENDED);
     }
 
     /**
@@ -291,7 +292,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     {
         $user = $this->named($user);
         $keys = new SessionKeys($this->records->user, $this->records->impersonator, splitBags: false);
-        return $this->request()->update($user, new Update($keys, new Codec(), $set, $remove));
+        return $this->deviceCalls()->update($user, new Update($keys, new Codec(), $set, $remove));
     }
 
     /** Returns why the cookie's session ended, if the `history` policy has recorded it. */
@@ -342,6 +343,11 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         } else {
             Settings::logIgnored($this->path);
         }
+    }
+
+    private function deviceCalls(): DeviceCalls
+    {
+        return new DeviceCalls($this->request(), $this->records);
     }
 
     /** Returns the user of a device call, who by default is the user of `$_SESSION`. */

@@ -6,6 +6,7 @@ from drop_in_test import SETUP
 from laravel_test import LaravelCase
 from pages import NAMESPACE, PHP, Browser, Pages, example, named, restarted
 from symfony_test import SymfonyCase
+import framework_pages_test as manual  # pages.py has put it on the path
 
 CSRF = "$web[] = Illuminate\\Foundation\\Http\\Middleware\\VerifyCsrfToken::class;"
 PASSIVE = "Cloakroom\\Laravel\\Passive::class"
@@ -151,6 +152,26 @@ class Symfony(SymfonyCase):
             self.assertIsNone(browser.get("/me", passive=1)["user"])
             self.assertIsNone(browser.header("Set-Cookie"), browser.cookie)
         self.assertEqual(browser.user, "ana")
+
+
+class SymfonyPage(manual.PageCase):
+    prelude = manual.PHP.prelude
+
+    def test_example_tells_the_end_and_extends_nothing(self) -> None:
+        first_route = "    #[Route('/devices')]"
+        route = example("symfony.md", "Passive requests")
+        self.write("public/index.php", manual.SYMFONY % manual.HERE)
+        self.follow(manual.section("symfony.md").replace(first_route, route + first_route))
+        client = self.server.connect()
+        self.addCleanup(client.close)
+        client.call("SESSION.POLICY", NAMESPACE, "SET", "quantum-ms", 0)
+        curl = ["curl", "-s", "-b", "jar", "-c", "jar", "-H", "Content-Type: application/json"]
+        site = f"http://127.0.0.1:{self.port}"
+        self.execute_in_project(*curl, f"{site}/login", "-d", json.dumps(manual.ANA))
+        before = client.call("SESSION.LIST", NAMESPACE, "ana")
+        answer = json.loads(self.execute_in_project(*curl, f"{site}/session"))
+        self.assertAlmostEqual(answer["seconds"], 14 * 86400, delta=120)
+        self.assertEqual(client.call("SESSION.LIST", NAMESPACE, "ana"), before)
 
 
 class SymfonyWorker(Symfony):

@@ -26,6 +26,17 @@ class SocketRecipe(Pages):
             }});
             return [$early, $closed];"""), [None, {"a": "ended", "b": "reauth"}])
 
+    def test_socket_recipe_closes_the_customers_socket_when_the_employee_leaves(self) -> None:
+        token = self.place.call("SESSION.CREATE", "shop", "sam", "META", 1, "acting_as", "ana")[1]
+        self.assertEqual(self.run_recipe(f"""$watch = watch($redis, '{token.decode()}');
+            foreach (['ana', ''] as $customer) {{
+                $redis->rawCommand('SESSION.SET', $watch->id, 'META', 1, 'acting_as', $customer);
+                check($redis, [$watch], function ($watch, $why) use (&$closed) {{
+                    $closed[] = [$watch->acting_as, $why];
+                }});
+            }}
+            return $closed;"""), [["ana", "reauth"]])
+
     def test_socket_recipe_does_not_throw_when_the_store_stalls(self) -> None:
         self.assertEqual(self.run_recipe("""$stalled = stream_socket_server('tcp://127.0.0.1:0');
             $port = (int) explode(':', stream_socket_get_name($stalled, false))[1];

@@ -46,7 +46,7 @@ final class Symfony020
         // Write the metadata first, because SESSION.SET fails if the session has been logged out.
         $session->site->call('SET', $session->id, Connection::pairs('META', $session->site->meta()));
         try {
-            $session->put($session->id, $user, $data, 'XX', $authAt);
+            $session->creation()->put($session->id, $user, $data, 'XX', $authAt);
         } catch (StoreException $e) {
             $e->throwUnless('USERMISMATCH');
             $id = $session->makeId($user);

@@ -7,7 +7,6 @@ namespace Cloakroom\DropIn;
 use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\RequestStart;
-use Cloakroom\Internal\Update;
 use Cloakroom\Internal\Users;
 use Cloakroom\StoreException;
 use Cloakroom\Symfony\Bags;
@@ -26,12 +25,13 @@ final class RequestState
     private const SHORTEST_PRESET = 900;
     private const FIRST_VERSION = 1;
 
+    /** The last logged-in session that PHP used. A new session for the same user is treated as a copy of it. */
+    public ?Read $login = null;
+
     /** @var array<string, Read> The sessions that this request has read, by id. */
     private array $reads = [];
     /** @var list<Read> sessions that somebody else had ended before this request destroyed them */
     private array $lost = [];
-    /** The last logged-in session that PHP used. A new session for the same user is treated as a copy of it. */
-    private ?Read $login = null;
     /** The session that copyLogin() created in advance, until PHP writes it. */
     private ?Read $copy = null;
     /** Whether leaveEnded() has discarded the request's data, so that a user in it must have logged in since. */
@@ -122,6 +122,12 @@ final class RequestState
         return $this->reads[$id] ?? null;
     }
 
+    /** @return array<string, Read> */
+    public function readsOfUser(string $user): array
+    {
+        return array_filter($this->reads, static fn (Read $read): bool => $read->user === $user);
+    }
+
     /** Whether the session must be written even if PHP considers its data unchanged. */
     public function needsWrite(string $id): bool
     {
@@ -199,58 +205,6 @@ final class RequestState
         }
     }
 
-    /** Updates all of a user's sessions and returns their count. Also updates `$_SESSION` if its login is unsaved. */
-    public function update(string $user, Update $update): int
-    {
-        $read = $this->reads[session_id()] ?? null;
-        // Throw for an opaque (such as encrypted) session: its user is unknown, so the update would miss it.
-        if (Fields::isOpaque($read->fields ?? [])) {
-            throw Update::storedWhole("this request's has no readable keys");
-        }
-        $userOf = fn (array $data): string => $this->records->userOf([], Bags::join($data));
-        [$owner, $customer] = $this->owner();
-        $isOwnUser = $read && $user !== '' && $owner === $user;
-        if ($isOwnUser) {
-            // This throws if the update would change the user of the request's unsaved data.
-            $update->changesFor($_SESSION, $userOf);
-        }
-        [$count, $changes] = $update->run($this->records->users(), $user, $userOf);
-        if (!$isOwnUser) {
-            return $count;
-        }
-        $changes = $customer === '' ? $changes : Update::removals($changes);
-        Bags::update($changes);
-        $login = $this->login;
-        if ($login?->user === $user) {
-            $set = array_map(serialize(...), array_intersect_key($_SESSION, $changes));
-            $login->fields = Changes::apply($login->fields, $set + $changes);
-            $login->latest = null;
-            $login->text = null;
-            // The request may change the fields of its own update again, but not those of another.
-            $this->records->refresh($login);
-            $login->updated = array_diff_key($login->updated, $changes);
-        }
-        return $count;
-    }
-
-    /** @param list<string|int> $which the options of SESSION.REVOKE */
-    public function revoke(string $user, array $which, string $reason): int
-    {
-        return $this->endSessions($user, fn (): int => $this->records->users()->revoke($user, $which, $reason));
-    }
-
-    public function revokeOthers(string $user, #[\SensitiveParameter] string $id, string $reason): int
-    {
-        if ($this->owner()[1] !== '') {
-            // An impersonated session is none of the customer's devices.
-            return $this->revoke($user, ['ALL'], $reason);
-        }
-        $handle = $this->reads[$id]->handle ?? null;
-        $storedId = $this->records->storedId($id);
-        $revoke = fn (): int => $this->records->users()->revokeOthers($user, $handle, $storedId, $reason);
-        return $this->endSessions($user, $revoke);
-    }
-
     /** Allows a login although the request's session may have ended by now. If it has, its data is discarded. */
     public function leaveEnded(): void
     {
@@ -319,12 +273,6 @@ final class RequestState
             return $this->login;
         }
         return $read ?? ($this->records->impersonator === null ? null : $this->records->load($id));
-    }
-
-    /** @return array{string, string} see Owner::of() */
-    private function owner(): array
-    {
-        return (new Owner($this->records, $this->login))->of(Bags::join($_SESSION ?? []));
     }
 
     /** Tells the history that a session was destroyed for the login of `$user`, which has just been stored. */
@@ -513,19 +461,6 @@ final class RequestState
         $this->remember($saved, isNew: $read->isNew || $read->handle === null);
     }
 
-    /** Runs a revocation, and records which of the request's own sessions it has ended. */
-    private function endSessions(string $user, \Closure $revoke): int
-    {
-        $usersReads = array_filter($this->reads, static fn (Read $read): bool => $read->user === $user);
-        $own = array_filter($usersReads, fn (Read $read): bool => !$this->isLost($read));
-        $count = $revoke();
-        foreach ($own as $read) {
-            $isLive = $this->records->refresh($read);
-            $read->isRevoked = !$isLive;
-        }
-        return $count;
-    }
-
     /** Logs a login that the rule "a revocation refuses earlier logins" has stopped. Throws any other error. */
     private static function dropIfRevoked(StoreException $error): void
     {
@@ -557,7 +492,7 @@ final class RequestState
     }
 
     /** Whether the session was ended by someone other than the current request. */
-    private function isLost(Read $read): bool
+    public function isLost(Read $read): bool
     {
         if ($read->isRevoked) {
             return false;

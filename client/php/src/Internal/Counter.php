@@ -44,7 +44,7 @@ final class Counter
         $new = $session->recordOf($session->id, $session->user, [$key => "$sum"] + $old->fields, $old->grace);
         if ($new->grace->fields != $old->grace->fields) {
             $new->fields = $old->fields;
-            $session->update($new, $session->user);
+            $session->update($new);
         }
     }
 

@@ -59,7 +59,7 @@ final class DuplicateLogin
         if ($session->user === '' && $session->start->age($user) > $replacedAgo) {
             $site->callAsLogin(['SESSION.PUT', $site->namespace, $first->id, $user, 'XX'], $user, $session->start);
         }
-        $session->join($first, $data, $session->record);
+        $session->creation()->join($first, $data, $session->record);
         return true;
     }
 

@@ -11,7 +11,7 @@ use Cloakroom\StoreException;
  * @internal Stores a request's logins, unless that would undo a concurrent logout. Start reading at store().
  *
  * The request chooses the new id before it sends anything, so a login's command can be repeated after a lost reply.
- * Renewal::rotate() and Session::create() tell what happens then.
+ * Renewal::rotate() and Creation::create() tell what happens then.
  */
 final class Login
 {
@@ -62,7 +62,7 @@ final class Login
             $this->store($user, $data, $id, $this->since());
         } catch (StoreException $e) {
             if ($isReturn && $e->is('REVOKED', 'BLOCKED')) {
-                $this->session->logOut();
+                $this->session->logout()->endSession();
             }
             throw $e;
         } finally {
@@ -276,7 +276,7 @@ final class Login
         $this->refuseIfEnded();
         if ($this->replacesDevice && $session->state === State::New) {
             // Only SESSION.ROTATE can log in past the session limit, so the login needs a placeholder to rotate.
-            $session->create(Ids::make($id), '', []);
+            $session->creation()->create(Ids::make($id), '', []);
         }
         if ($session->isStored() && $id === $session->id) {
             $this->keepId($user, $data, $since);
@@ -333,7 +333,7 @@ final class Login
     private function keepId(string $user, array $data, RequestStart|int|null $since): void
     {
         assert($this->session->isStored());
-        $isStored = $this->session->put($this->session->id, $user, $data, 'XX', $since);
+        $isStored = $this->session->creation()->put($this->session->id, $user, $data, 'XX', $since);
         if (!$isStored) {
             throw Session::ended();
         }
@@ -394,7 +394,7 @@ final class Login
                 $isPreviousLive = $previous->isLive();
             }
             if ($isPreviousLive) {
-                $this->session->create($id, $user, $data, $this->since());
+                $this->session->creation()->create($id, $user, $data, $this->since());
                 $previous->isLive();
             } else {
                 $this->resumeOrCreate($user, $data, $id);
@@ -429,7 +429,7 @@ final class Login
                 return;
             }
         }
-        $this->session->create($id, $user, $data, $this->since());
+        $this->session->creation()->create($id, $user, $data, $this->since());
     }
 
     /** Ends the previous session if the new one is stored under `$id`. This also runs after an exception. */
@@ -451,7 +451,7 @@ final class Login
         // logged in as that user.
         $hasTemporaryUser = !in_array($session->user, ['', $user, $session->userRead], true);
         if ($hasTemporaryUser) {
-            $session->logOut();
+            $session->logout()->endSession();
         }
     }
 

@@ -57,6 +57,6 @@ final class Migration
                 }
             }
         }
-        $session->put($id, $user, $data, 'NX', $user === '' ? null : $since);
+        $session->creation()->put($id, $user, $data, 'NX', $user === '' ? null : $since);
     }
 }

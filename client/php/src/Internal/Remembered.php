@@ -274,7 +274,7 @@ final class Remembered
         if ($other === null) {
             $this->logInOrJoin($this->tabId($fingerprint, $user, $period), $user, $data);
         } else {
-            $this->session->join($other, $data, new Record());
+            $this->session->creation()->join($other, $data, new Record());
         }
         $this->session->resumedId = $this->session->id;
     }
@@ -295,7 +295,7 @@ final class Remembered
             // Another tab has used the id, and has already replaced or ended it.
             $this->session->login()->logIn($user, $data, Ids::make($user));
         } else {
-            $this->session->join($other, $data, new Record());
+            $this->session->creation()->join($other, $data, new Record());
         }
     }
 

@@ -39,7 +39,7 @@ final class Renewal
         // request's changes, by the rule "a superseded request can finish".
         $grace = $this->graceOfOldId();
         $session->state = State::Superseded;
-        $isSaved = $session->update($session->draft($session->id, $session->user, $data, $grace), $session->user);
+        $isSaved = $session->update($session->draft($session->id, $session->user, $data, $grace));
         if (!$isSaved) {
             throw Session::ended();
         }
@@ -126,7 +126,7 @@ final class Renewal
         if (!$exists || $latest->record->differsFrom($session->record)) {
             return false;
         }
-        $session->create($id, '', $data);
+        $session->creation()->create($id, '', $data);
         return true;
     }
 

@@ -14,8 +14,8 @@ use Cloakroom\StoreException;
  *
  * A request reads with open() and saves with commit(). update() tells what happens if the session has ended meanwhile.
  *
- * Login, Renewal, Impersonation, Remembered, Counter and Migration build on this class. Requests that only read and
- * save do not load them.
+ * Creation, Login, Logout, Renewal, Impersonation, Remembered, Counter and Migration build on this class. Requests that
+ * only read and save do not load them.
  */
 final class Session
 {
@@ -93,6 +93,16 @@ final class Session
     public function login(): Login
     {
         return $this->login ??= new Login($this);
+    }
+
+    public function creation(): Creation
+    {
+        return new Creation($this);
+    }
+
+    public function logout(): Logout
+    {
+        return new Logout($this);
     }
 
     public function renewal(): Renewal
@@ -359,56 +369,6 @@ final class Session
         }
     }
 
-    /**
-     * Logs the user out, and keeps the data in an anonymous session.
-     *
-     * @param array<mixed> $data
-     */
-    public function removeUser(array $data): void
-    {
-        $this->isPassive = false;
-        if ($this->mayImpersonate($data)) {
-            $this->impersonation()->hasLoggedOut = true;
-        }
-        if ($this->isUnsavedLogin()) {
-            // There was no room for the login's data, so there is none for an anonymous session either.
-            $this->site->destroy($this->id, isOwn: true);
-            $this->user = '';
-            return;
-        }
-        $this->site->oldKeys?->delete($this->id);
-        $this->login()->beforeLogout();
-        $this->newLifetime = null;
-        $this->updated = [];
-        $isSaved = $this->update($this->draft($this->id, '', $data), '');
-        if (!$isSaved) {
-            $this->login()->markEnded();
-        }
-        $this->user = '';
-    }
-
-    /** Ends the session, by the rule "a logout ends all ids". The request goes on with a new anonymous session. */
-    public function logOut(): void
-    {
-        $this->isPassive = false;
-        $id = null;
-        if ($this->isStored()) {
-            $this->login()->beforeOwnEnd();
-            $id = $this->id;
-        } elseif ($this->cookieWasReplaced) {
-            // An id that was just replaced still ends its session, unless a login has replaced it.
-            $id = $this->cookieId;
-        }
-        if ($id === null) {
-            $this->reset();
-            return;
-        }
-        $hadSession = $this->site->destroy($id, isOwn: true);
-        $this->explainLogout($id);
-        // If nothing has ended, another request may have logged in, and its cookie must stay.
-        $this->reset(cookieWasReplaced: !$hadSession);
-    }
-
     public function chooseLifetime(int $seconds): void
     {
         if ($seconds < 1) {
@@ -513,98 +473,14 @@ final class Session
     }
 
     /**
-     * Stores a new session, and switches to it.
-     *
-     * If the reply is lost, Connection::callWithRetry() sends the same command once more, which finds the id taken if
-     * the first attempt has stored it. If that reply is lost too, this throws, and the request keeps its previous id.
-     * The server may then have a session whose id no browser gets. A user's is listed as a device, and counts toward
-     * her session limit, until it times out or is ended.
-     *
-     * @param array<mixed> $data
-     */
-    public function create(
-        #[\SensitiveParameter] string $id,
-        string $user,
-        array $data,
-        RequestStart|int|null $since = null,
-    ): void {
-        $isCreated = $this->put($id, $user, $data, 'NX', $since);
-        if ($isCreated) {
-            return;
-        }
-        // The id is taken: either the command was sent twice, or another request has chosen the same id.
-        $other = $this->site->current($id, $user);
-        if ($other === null) {
-            throw new StoreException('EXISTS another session has this id');
-        }
-        $this->join($other, $data, new Record());
-        $this->prolong();
-    }
-
-    /**
-     * Switches to a session that another request has just stored, and merges this request's changes into it.
-     *
-     * @param array<mixed> $data
-     * @param Record $read the record against which the changes are determined
-     */
-    public function join(self $other, array $data, Record $read): void
-    {
-        assert($other->isCurrent());
-        $lifetime = $this->newLifetime;
-        $record = new Record($read->fields, $other->record->lifetime, $other->record->digest, $other->record->grace);
-        $record->actingAs = $other->record->actingAs;
-        $this->isPassive = false;
-        $this->adopt($other->id, $other->user, $other->version, $record);
-        $this->handle = $other->handle;
-        $this->newLifetime = $lifetime;
-        $this->times = null;
-        if ($read->digest === '') {
-            // The request has read no stored session, so it can have missed no update.
-            $this->seen = $other->version;
-        }
-        $this->commit($data);
-    }
-
-    /**
-     * Sends SESSION.PUT, and returns whether its condition held.
-     *
-     * @param array<mixed> $data
-     */
-    public function put(
-        #[\SensitiveParameter] string $id,
-        string $user,
-        array $data,
-        string $condition,
-        RequestStart|int|null $since,
-    ): bool {
-        $record = $user === '' ? $this->draft($id, $user, $data) : $this->login()->draft($id, $user, $data);
-        $record->meta += $this->site->meta();
-        $reply = $this->site->callAsLogin([
-            'SESSION.PUT', $this->site->namespace, $id, $user, $condition, ...$this->site->lifetimes($record, $user),
-            ...$record->changesFrom(new Record(), $this->site->codec),
-        ], $user, $since);
-        if (!$reply) {
-            return false;
-        }
-        ['version' => $version, 'deadline' => $deadline] = Connection::map($reply);
-        $this->begin($id, $user, $version, $record);
-        $this->prolong($deadline);
-        return true;
-    }
-
-    /**
      * Sends the changed fields, by the rule "saves merge". Returns false if the session has ended.
      *
      * Another request may have logged out since this one read the session. SESSION.SET never creates a session, so the
      * server then stores nothing, and markEndedBy() takes its error. That is the rule "what has ended stays ended".
-     *
-     * @param string $user the session's user, or an empty string to remove that user
      */
-    public function update(Record $record, string $user): bool
+    public function update(Record $record): bool
     {
-        if ($user !== $this->user) {
-            return $this->updateAsLogout($record, $user);
-        }
+        $user = $this->user;
         $hasNewLifetime = $record->lifetime !== $this->record->lifetime;
         $setsLifetime = $hasNewLifetime || $this->state === State::Superseded;
         $options = $setsLifetime ? $this->site->lifetimes($record, $user) : [];
@@ -706,7 +582,7 @@ final class Session
     {
         if ($this->state === State::New) {
             if (!$this->cookieWasReplaced || $this->isAdmitted) {
-                $this->create($this->id, '', $data);
+                $this->creation()->create($this->id, '', $data);
             }
         } elseif ($this->state !== State::Ended) {
             [$fields, $customer] = $this->encode($this->user, $data);
@@ -716,47 +592,13 @@ final class Session
                 $this->state = State::Ended;
             } elseif ($isSwitch || $this->differsFrom($fields)) {
                 $record = $this->recordOf($this->id, $this->user, $fields, $this->record->grace, $customer);
-                $this->update($record, $this->user);
+                $this->update($record);
             }
         }
-    }
-
-    /** Saves the changes and removes the user, in one command. Returns false if the session has ended. */
-    private function updateAsLogout(Record $record, string $user): bool
-    {
-        assert($user === '');
-        $options = ['LOGOUT', ...$this->site->lifetimes($record, $user)];
-        if ($this->labelRead !== '') {
-            // Servers before 0.7.0 would leave the label in the anonymous session.
-            $record->meta['user_label'] = '';
-        }
-        try {
-            $version = $this->write('SET', $options, $record);
-            $this->explainLogout($this->id);
-            $this->adoptWrite($version, $user, $record);
-            $this->handle = null;
-            $this->seen = $version;
-            $this->times = null;
-        } catch (StoreException $e) {
-            $this->markEndedBy($e);
-            if ($e->is('NOSESSION')) {
-                // Another request may have renewed the id, and only SESSION.DESTROY still accepts the old id.
-                $this->site->destroy($this->id, isOwn: true);
-            }
-        }
-        return $this->state !== State::Ended;
-    }
-
-    private function explainLogout(#[\SensitiveParameter] string $id): void
-    {
-        if ($this->logoutDetail !== null && $this->user !== '') {
-            $this->site->users()->explain($id, $this->logoutDetail);
-        }
-        $this->logoutDetail = null;
     }
 
     /** Records a write that has given the session `$version`. Each skipped version is another request's write. */
-    private function adoptWrite(int $version, string $user, Record $record): void
+    public function adoptWrite(int $version, string $user, Record $record): void
     {
         $this->concurrentWrites += max(0, $version - $this->version - 1);
         $this->adopt($this->id, $user, max($version, $this->version), $record);
@@ -767,7 +609,7 @@ final class Session
      * the session is gone, and VERCONFLICT if only its user was removed. From now on, commit() sends nothing, and the
      * response leaves the cookie alone.
      */
-    private function markEndedBy(StoreException $error): void
+    public function markEndedBy(StoreException $error): void
     {
         $error->throwUnless('NOSESSION', 'VERCONFLICT');
         $this->state = State::Ended;

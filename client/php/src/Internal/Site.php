@@ -182,7 +182,7 @@ final class Site
         }
         match ($user) {
             $session->user => $session->commit($data),
-            '' => $session->removeUser($data),
+            '' => $session->logout()->removeUser($data),
             default => throw new StoreException('NOCOOKIE a login needs a new id'),
         };
         if ($session->state === State::Ended) {

@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
-/** @internal Why a request asks for a new session id. RequestState::classifyIdChange() decides it. */
+/** @internal Why a request asks for a new session id. IdChange::classify() decides it. */
 enum IdChangeKind
 {
     /** The user who owns the session has logged in, be it the same user as before or another. */

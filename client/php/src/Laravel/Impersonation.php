@@ -91,7 +91,7 @@ final class Impersonation
             return false;
         }
         $this->session->logoutDetail = Users::PASSWORD_CHANGED;
-        $this->session->logOut();
+        $this->session->logout()->endSession();
         return true;
     }
 

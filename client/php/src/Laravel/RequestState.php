@@ -4,7 +4,6 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
-use Cloakroom\Device;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\State;
 use Cloakroom\Internal\Users;
@@ -46,11 +45,10 @@ final class RequestState
     public ?Impersonation $impersonation = null;
     /** The state of the "remember me" cookies, once the request has needed it. */
     public ?CookieLinks $links = null;
-
-    /** @var array<string, Device> the user's other devices before the login, by handle */
-    private array $otherDevices = [];
     /** @var array<string, Authenticatable> The users of a remembered browser, by guard. */
-    private array $watchedUsers = [];
+    public array $watchedUsers = [];
+
+    private ?IdChange $idChange = null;
     /** @var array<string, mixed> The password hashes with which the guards have loaded them. */
     private array $watchedHashes = [];
     private ?string $relinkNote = null;
@@ -74,6 +72,11 @@ final class RequestState
     public function links(): CookieLinks
     {
         return $this->links ??= new CookieLinks($this->session, $this->rememberMe);
+    }
+
+    public function idChange(): IdChange
+    {
+        return $this->idChange ??= new IdChange($this, $this->rememberMe);
     }
 
     public function impersonation(): Impersonation
@@ -195,7 +198,7 @@ final class RequestState
     {
         if ($this->session->user !== '' && $this->session->userOf($attributes) === '') {
             $this->impersonation = null;
-            $this->session->removeUser($this->data($attributes));
+            $this->session->logout()->removeUser($this->data($attributes));
         }
     }
 
@@ -311,48 +314,6 @@ final class RequestState
     }
 
     /**
-     * Stores a login or renewal under a new id.
-     *
-     * @param array<mixed> $attributes
-     * @param array<string, mixed> $logins the keys of the guards that have logged in
-     * @param string|null $id the id that the application has already read, if any
-     */
-    public function changeId(array $attributes, array $logins, #[\SensitiveParameter] ?string $id, bool $reauth): void
-    {
-        $data = $this->data($attributes, sendsCookie: true);
-        $user = $this->session->userOf($data);
-        $recaller = $this->links?->incoming->takeRecaller($logins, $attributes);
-        if ($recaller !== null) {
-            $this->logInAutomatically($recaller, $user, $data);
-            return;
-        }
-        match ($this->classifyIdChange($user, $data, $logins, $reauth)) {
-            IdChangeKind::Login => $this->logIn($user, $data, $logins, $id),
-            IdChangeKind::Reauth => $this->reauth($user, $data, $logins, $id, $reauth),
-            IdChangeKind::Impersonation => $this->switchUser($data, $id),
-            IdChangeKind::Renewal => $this->session->renewal()->renew($data, $id ?? $this->session->makeId($user)),
-            IdChangeKind::None => null,
-        };
-    }
-
-    /** Keeps a device that the session limit has evicted from logging in again with a cookie that has no secret. */
-    public function forgetEvicted(Authenticatable $user): void
-    {
-        $before = $this->otherDevices;
-        $this->otherDevices = [];
-        if (!$before) {
-            return;
-        }
-        $session = $this->session;
-        $now = $session->site->users()->devices($session->user);
-        $notEvicted = [...array_column($now, 'handle'), ...$session->login()->forgotten];
-        $evicted = array_diff_key($before, array_flip($notEvicted));
-        if ($evicted) {
-            $this->rememberMe->forget($user, $evicted, kept: $this->links());
-        }
-    }
-
-    /**
      * @param array<mixed> $attributes
      * @return array<mixed> the data to store on the server
      */
@@ -427,108 +388,5 @@ final class RequestState
             }
         }
         $this->cookieDue = true;
-    }
-
-    /**
-     * @param array<mixed> $data
-     * @param array<string, mixed> $logins
-     */
-    private function classifyIdChange(string $user, array $data, array $logins, bool $reauth): IdChangeKind
-    {
-        $session = $this->session;
-        if (($logins || $reauth) && $this->isImpersonation($data)) {
-            return IdChangeKind::Impersonation;
-        }
-        // Setting the owner's key counts as a login, even for the same user.
-        if ($user !== $session->user || $user !== $session->userOf(array_diff_key($data, $logins))) {
-            return IdChangeKind::Login;
-        }
-        if ($logins || $reauth) {
-            return IdChangeKind::Reauth;
-        }
-        return $session->id === $this->loginId ? IdChangeKind::None : IdChangeKind::Renewal;
-    }
-
-    /** @param array<mixed> $data */
-    private function switchUser(array $data, #[\SensitiveParameter] ?string $id): void
-    {
-        $this->impersonation()->store($data, $id);
-        $this->loginId = $id === null ? $this->session->id : null;
-    }
-
-    /** @param array<mixed> $data */
-    private function logInAutomatically(Recaller $recaller, string $user, array $data): void
-    {
-        if ($recaller->secret === null) {
-            $this->otherDevices = $this->devicesBesideLogin($user);
-        } else {
-            // A linked cookie resumes its device, which evicts no other.
-            $this->otherDevices = [];
-        }
-        $this->links->incoming->logIn($recaller, $user, $data);
-    }
-
-    /**
-     * @param array<mixed> $data
-     * @param array<string, mixed> $logins
-     */
-    private function logIn(string $user, array $data, array $logins, #[\SensitiveParameter] ?string $id): void
-    {
-        $session = $this->session;
-        if ($logins) {
-            $this->otherDevices = $this->devicesBesideLogin($user);
-        } else {
-            $this->otherDevices = [];
-        }
-        // As in Auth::login(Auth::user()). If the browser drops this reply, its old remember cookie is the way back in.
-        $isRepeated = $user === $session->user && isset($this->watchedUsers[$this->rememberMe->guard])
-            && !$this->checkedPasswords;
-        $this->links()->beforeLogin();
-        $newId = $id ?? $session->login()->derivedId($user) ?? $session->makeId($user);
-        $session->login()->logIn($user, $data, $newId);
-        $this->links->afterLogin($isRepeated);
-        $this->impersonation = null;
-        $this->loginId = $id === null ? $session->id : null;
-    }
-
-    /**
-     * @param array<mixed> $data
-     * @param array<string, mixed> $logins
-     * @param bool $isReauth whether the application has called reauth()
-     */
-    private function reauth(
-        string $user,
-        array $data,
-        array $logins,
-        #[\SensitiveParameter] ?string $id,
-        bool $isReauth,
-    ): void {
-        $session = $this->session;
-        if ($logins) {
-            $session->login()->prepareAnonymousLogin();
-        }
-        $newId = $id ?? $session->login()->derivedId($user, $isReauth) ?? $session->makeId($user);
-        $session->login()->reauth($data, $newId);
-        if ($logins && $session->user === '') {
-            $session->login()->markAnonymousLogin();
-        }
-        $this->loginId = $id === null ? $session->id : null;
-    }
-
-    /** @return array<string, Device> the user's other devices by handle, if one may have a remember cookie */
-    private function devicesBesideLogin(string $user): array
-    {
-        if ($user === '') {
-            return [];
-        }
-        if (!$this->rememberMe->hasOtherGuards()) {
-            $rememberedUser = $this->rememberMe->find($user);
-            if ($rememberedUser === null) {
-                return [];
-            }
-        }
-        $ownId = $user === $this->session->user ? $this->session->id : null;
-        $devices = $this->session->site->users()->devices($user, $ownId);
-        return array_column(array_filter($devices, static fn (Device $each) => !$each->current), null, 'handle');
     }
 }

@@ -144,7 +144,7 @@ final class Store extends \Illuminate\Session\Store
             $this->changeId($state);
         }
         if ($isOwner) {
-            $state->forgetEvicted($event->user);
+            $state->idChange()->forgetEvicted($event->user);
         }
         // A login by the remember cookie fires no Authenticated event.
         $state->watchPassword($event->guard, $event->user);
@@ -395,7 +395,7 @@ final class Store extends \Illuminate\Session\Store
 
     private function logOut(RequestState $state): void
     {
-        $state->session->logOut();
+        $state->session->logout()->endSession();
         $this->id = $state->session->id;
         $state->impersonation = null;
         $state->exposed = false;
@@ -422,7 +422,7 @@ final class Store extends \Illuminate\Session\Store
         $session->isPassive = false;
         try {
             $this->unanswered()->saveLogout($this->attributes);
-            $state->changeId($this->attributes, $logins, $id, $reauth);
+            $state->idChange()->store($this->attributes, $logins, $id, $reauth);
         } catch (\Throwable $e) {
             $isStored = $session->id !== $oldId && $session->user === $user;
             if (!$isStored && $isImpersonation) {

@@ -71,7 +71,7 @@ final class IdChange
         if ($isInvalidation) {
             $state->invalidate();
         } elseif ($state->user() === '' && $session->user !== '') {
-            $session->removeUser($state->fields());
+            $session->logout()->removeUser($state->fields());
         }
     }
 
@@ -328,7 +328,7 @@ final class IdChange
             return;
         }
         if ($this->session->user !== $state->userOf($state->undo)) {
-            $this->session->logOut();
+            $this->session->logout()->endSession();
         }
     }
 

@@ -191,14 +191,14 @@ final class RequestState
         $this->nextId = null;
         $this->hasNewLifetime = false;
         $this->cookie->withdraw();
-        $this->session->logOut();
+        $this->session->logout()->endSession();
     }
 
     /** Handles Symfony's invalidate(), after which the request goes on with a new session. */
     public function invalidate(): void
     {
         $this->invalidatedNothing = !$this->session->isStored() && !$this->session->cookieWasReplaced;
-        $this->session->logOut();
+        $this->session->logout()->endSession();
     }
 
     /** Discards changes to the session data. A new id or lifetime still takes effect. */
@@ -408,7 +408,7 @@ final class RequestState
                 $this->idChange()->logIn($user, $data);
                 return;
             }
-            $session->removeUser($data);
+            $session->logout()->removeUser($data);
         }
         $this->storeNewId($data);
         if ($data && $session->cookieWasReplaced && !$this->cookie->isTooLate()) {
