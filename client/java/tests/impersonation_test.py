@@ -188,11 +188,12 @@ class OwnCode(Cases, ShopCase):
     ENTER, LEAVE = "/impersonate", "/unimpersonate"
 
     def test_impersonator_must_be_the_sessions_user(self) -> None:
-        browser = self.signed_in(self.name)
+        # With Boot 3, Tomcat logs nothing after an application has stopped, until the next starts.
+        browser = self.signed_in(self.name, self.variant("lettuce"))
         for value in '"bob"', "[1]":
             logged = len(self.app.log())
             steps = f'[["set", "impersonator", {value}], ["login", "{self.customer}"]]'
-            browser.status("/calls", calls=steps)
+            self.assertEqual(browser.status("/calls", calls=steps), 500)
             self.app.wait_for_log("must be the principal name of the session's user", logged)
             self.assertEqual((browser.user, self.owner(browser)), (self.name, (self.name, "")))
 
