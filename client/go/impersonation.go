@@ -49,6 +49,15 @@ func (s *Session) Impersonator() string {
 	return s.user
 }
 
+// deleteStoredValues leaves only the values that this request has set and not yet saved.
+func (s *Session) deleteStoredValues() {
+	for key := range s.fields {
+		if _, isChanged := s.changes[key]; !isChanged {
+			s.change(key, "")
+		}
+	}
+}
+
 // actAs replaces the id without a grace period, and continues as customer, or for "" as the
 // session's owner. It is no login, so it restarts no absolute timeout and meets no session limit.
 func (s *Session) actAs(ctx context.Context, customer string) error {

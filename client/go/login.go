@@ -93,6 +93,9 @@ func (s *Session) logIn(ctx context.Context, l *login) error {
 	l.lifetimeChanges = s.manager.lifetimeChanges(l.lifetime)
 	l.deviceMeta = s.manager.deviceMeta(s.httpRequest)
 
+	if s.isImpersonated() {
+		s.deleteStoredValues() // They are the customer's, even if the impersonator logs in.
+	}
 	if err := s.storeLogin(ctx, l); err != nil {
 		s.discardChanges()
 		return err

@@ -77,6 +77,8 @@ class Python(Service):
                 self.session.data = data
             case "update", values:
                 self.sessions.cloakroom.update_all_devices("ana", values)
+            case ["impersonator"]:
+                return self.session.impersonator
             case ["commit"]:
                 cookie = self.session.commit()
                 return (self.session.user, self.session.data, cookie and cookie.value,
@@ -208,6 +210,31 @@ class Sharing:
         self.owner.call("commit")
         self.assert_both_see(new, "ana", {"cart": 3, "role": "guest"})
         self.assertIn(self.owner.visit(self.id).data.get("role"), ("guest", None))
+
+    def test_impersonation_is_known_from_its_meta_alone_and_either_service_ends_it(self) -> None:
+        def impersonators(id: str) -> list[str | None]:
+            for each in self.both:
+                each.call("open", id)
+            return [each.call("impersonator") or None for each in self.both]
+
+        for ending, user, data in ((("stop_impersonating",), "ana", {"cart": 3}),
+                                   (("login", "ana"), "ana", {}), (("logout",), None, {})):
+            id = self.owner.visit(self.id, ("set", {"cart": 3}), ("impersonate", "bob")).cookie
+            self.assert_both_see(self.id, None, {})
+            for call in ("renew", "reauth"):
+                id = self.other.visit(id, (call,)).cookie
+                self.assert_both_see(id, "bob", {"cart": 3})
+            self.assertEqual(impersonators(id), ["ana", "ana"])
+            self.assertLessEqual(self.stored(id).keys(), {"cart", *LISTED})
+            self.id = self.other.visit(id, ending).cookie or id
+            self.assert_both_see(self.id, user, data)
+            self.assertEqual(impersonators(self.id), [None, None])
+
+    def test_update_of_all_devices_grants_nothing_in_an_impersonated_session(self) -> None:
+        self.owner.visit(self.id, ("set", {"role": "editor"}))
+        id = self.owner.visit(self.id, ("impersonate", "bob")).cookie
+        self.other.call("update", {"role": "admin"})
+        self.assert_both_see(id, "bob", {"cart": 3})
 
 
 class NodeOwns(Sharing, unittest.TestCase):

@@ -208,8 +208,9 @@ class Session:
             meta["acting_as"] = ""
         words = [*lifetime(seconds), *pairs("META", meta),
                  *pairs("FIELDS", (fields or {}) | cookie_note(seconds))]
+        hers = ["DEL", len(self.data), *self.data] if self.acting_as and self.data else []
         reply = self.token and self.user in ("", user) and self.write(
-            "SESSION.ROTATE", "TO", token, "USER", user, *self.age(), *words)
+            "SESSION.ROTATE", "TO", token, "USER", user, *self.age(), *hers, *words)
         self.forget_old_key()
         if not reply:
             reply = retried("SESSION.PUT", NS, token, user, "NX", *self.age(), *words)
