@@ -35,6 +35,8 @@ DIFFERENCES = {
         "a replaced id sets no cookie, and is no reuse (express-4)": PAGE,
         "a replaced id sets no cookie, and is no reuse (express)": PAGE,
         "Fastify: Passport's login, and a login after regenerate, have twins": PAGE,
+        "Better Auth: random calls give the same results as database sessions":
+            "an impersonation ends with the employee's own session",
     },
     "python": {
         "bearer_test.Core.test_headers_take_the_place_of_the_cookie": BEARER,
