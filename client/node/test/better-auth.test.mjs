@@ -434,7 +434,7 @@ async function impersonating(t, options) {
 }
 
 test("impersonation: whatever ends the employee's session ends it", async (t) => {
-  const { auth, browser, enter, root, send, sessions } = await impersonating(t);
+  const { auth, browser, enter, root, send, sessions, tables } = await impersonating(t);
   const { internalAdapter } = await auth.$context;
   for (const end of [
     () => send('SESSION.REVOKE shop root ALL'),
@@ -451,6 +451,8 @@ test("impersonation: whatever ends the employee's session ends it", async (t) =>
     await enter();
   }
   assert.match((await sessions.endedDevices('ana'))[0].detail, /impersonator's session has ended/);
+  tables.user = tables.user.filter(({ id }) => id !== 'root');
+  assert.equal(await root.session(), undefined);
 });
 
 test("impersonation: the employee's devices and the audit log show it", async (t) => {

@@ -78,6 +78,8 @@ for (const Store of [CloakroomStore, DropInStore]) {
     assert.deepEqual([hasCookie(ana), await left()], [true, 8]);
     await pass(3);
     assert.deepEqual([await ana.run((req) => daysLeft(store, req)), await left()], [8, 8]);
+    await ana.run(inTurn((req) => passive(req), (req) => { req.session.cookie.maxAge = -1; }));
+    assert.equal(await store.length(), 0, 'an expired cookie logs out');
   });
 }
 

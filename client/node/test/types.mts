@@ -50,3 +50,11 @@ await new Users(new Redis(), 'shop').set(1, { city: null })
 await new Friends(createClient5(), 'shop').list(1, { state: 'none' });
 // @ts-expect-error: the client must be an object, not a URL
 new CloakroomStore({ client: 'redis://', namespace: 'shop' });
+
+const staff = new CloakroomStore({
+  client: createClient(), namespace: 'shop', impersonator: 'employeeId', label: (_, req) => req.ip,
+});
+express().get('/ends', staff.passive, async (req, res) => {
+  await staff.endOtherDevices(req, { reason: 'password changed' });
+  res.json([await staff.endsIn(req), (await staff.endedDevices(req))[0].detail?.length]);
+});

@@ -197,14 +197,16 @@ class SessionModel {
   }
 
   /**
-   * Finds sessions, omitting those of deleted users. Ends sessions whose user id has been reused.
+   * Finds sessions, omitting those of deleted users and impersonators. Ends sessions whose user id
+   * has been reused.
    * @param {any} adapter @param {Query} query @param {{takesReferences?: boolean}} [options]
    * @returns {Promise<Row[]>}
    */
   async #findWithUsers(adapter, query, options) {
     const found = await this.#find(query, options);
     const users = new Map();
-    for (const id of new Set(found.map(({ userId }) => userId))) {
+    const ownerOf = (/** @type {Row} */ row) => row[IMPERSONATOR]?.user ?? row.userId;
+    for (const id of new Set(found.flatMap((row) => [row.userId, ownerOf(row)]))) {
       users.set(id, await findUser(adapter, id));
     }
     const isOutdated = (/** @type {Row} */ { userId, [USER_SINCE]: since }) => (
@@ -212,7 +214,7 @@ class SessionModel {
     await this.#remove(found.filter(isOutdated));
     return found.flatMap((row) => {
       const user = users.get(row.userId);
-      if (!user || isOutdated(row)) return [];
+      if (!user || !users.get(ownerOf(row)) || isOutdated(row)) return [];
       return query.join?.user ? { ...row, user } : row;
     });
   }

@@ -25,7 +25,7 @@ function metaOption(device, own = {}) {
   const pairs = Object.entries(device).filter(([name, value]) => value && name !== ACTING_AS);
   const entries = new Map(pairs);
   for (const [name, value] of Object.entries(own)) {
-    if (value !== undefined) entries.set(name, value);
+    if (value !== undefined) entries.set(name, value || entries.get(name) || '');
   }
   return entries.size ? counted('META', /** @type {string[][]} */ ([...entries])) : [];
 }

@@ -150,10 +150,10 @@ class DropInStore extends Store {
     const request = this.#tracker.requestOf(session);
     const touching = async () => {
       if (this.#options.disableTouch || this.#options.disableTTL) return null;
-      if (isRunningPage(session?.req) && hasStayedPassive(session.req)) return null;
       const source = this.#tracker.sourceOf(session).read;
       const idle = this.#records.lifetime(session, source?.expires);
       if (!idle) return this.#destroy(id, request);
+      if (isRunningPage(session?.req) && hasStayedPassive(session.req)) return null;
       if (this.#writing.has(id)) await this.#writing.get(id);
       let read = request.baseOf(id, source);
       if (!read) read = await this.#records.load(id);
@@ -271,10 +271,12 @@ class DropInStore extends Store {
     if (!id) return null;
     await this.#writing.get(id);
     const isFastify = Boolean(generationOf(req.session));
-    const isAboutToExtend = !isFastify && !this.#options.disableTouch && !seemsPassive(req);
+    const read = this.#tracker.revoker(req).reads.get(id);
+    const isAboutToExtend = !isFastify && !this.#options.disableTouch && !seemsPassive(req)
+      && Number(read?.quietUntil) <= monotonicNow();
     const leftMs = await timeLeft(this.#records.sessions, keyOf(id), isAboutToExtend);
     // @fastify/session itself ends a session at the date in its stored cookie.
-    const expires = isFastify && this.#tracker.requestOf(req.session).reads.get(id)?.expires;
+    const expires = isFastify && read?.expires;
     return secondsLeft(leftMs, expires ? expires - Date.now() : undefined);
   }
 
@@ -400,14 +402,14 @@ class DropInStore extends Store {
   async #save(id, session, send) {
     const request = this.#tracker.requestOf(session);
     const { read: source, isCopy } = this.#tracker.sourceOf(session);
+    const idle = this.#records.lifetime(session, source?.expires ?? request.expires);
+    if (!idle) return this.#destroy(id, request);
     const req = reqOf(session);
     const isOwn = Boolean(req);
     if (isOwn && session === req.session && seemsPassive(req) && this.#isUnchanged(id, session)) {
       return this.#inTurn(id, async () => null);
     }
     unmark(req);
-    const idle = this.#records.lifetime(session, source?.expires ?? request.expires);
-    if (!idle) return this.#destroy(id, request);
     const keepsId = metadataMustKeepId(request.reads.get(id)?.fields.get(METADATA), id);
     const fields = this.#records.encode(session, keepsId ? undefined : id);
     const meta = () => (req ? (this.#options.meta ?? defaultMeta)(req) : {});
