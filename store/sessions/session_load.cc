@@ -4,6 +4,7 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
+#include "store/sessions/value/session_text.h"
 
 namespace cloakroom {
 namespace {
@@ -53,6 +54,10 @@ Result<void> SessionLoader::AddShape(const Shape& shape) {
   whole.meta_count = shape.meta_count;
   whole.field_count = static_cast<uint32_t>(shape.names.size()) - shape.meta_count;
   Loaded loaded{ns, 0, {}, whole.meta_count, whole.field_count};
+  while (loaded.agent_at < shape.meta_count && shape.names[loaded.agent_at] != kAgentMeta)
+    ++loaded.agent_at;
+  for (uint32_t i = loaded.agent_at + 1; i < shape.meta_count; ++i)
+    if (shape.names[i] == kAgentMeta) return Fail(Code::kDamaged, "a shape has two agents");
   whole.AppendHead(loaded.description);
   for (const std::string_view name : shape.names) names.Append(loaded.description, name);
   loaded.id = space_.namespaces().shapes().Use(loaded.description, names, shape.is_shared);
@@ -75,10 +80,9 @@ void SessionLoader::Release(const Loaded& shape) {
     ReleaseNames(SessionShape::Read(shape.description), names);
 }
 
-/// Appends the session's shape to its encoded value, and increments the shape's reference count.
-void SessionLoader::AppendShape(const Loaded& shape) {
+/// Adds a reference to a shared shape, or to each name of another.
+void SessionLoader::UseShape(const Loaded& shape) {
   Namespaces& namespaces = space_.namespaces();
-  AppendVarint(value_, shape.id);
   if (shape.id != 0) return namespaces.shapes().UseAgain(shape.id);
   FieldNames& names = *namespaces.At(shape.ns).names;
   const SessionShape whole = SessionShape::Read(shape.description);
@@ -86,6 +90,24 @@ void SessionLoader::AppendShape(const Loaded& shape) {
   const char* at = whole.names;
   for (uint32_t left = shape.meta_count + shape.field_count; left > 0; --left)
     names.Append(again, names.Read(at));
+}
+
+void SessionLoader::Encode(uint8_t flags, const Loaded& shape, std::string_view bytes,
+                           const SessionBody& body) {
+  uint32_t number = 0;
+  std::string_view agent;
+  if (shape.agent_at < shape.meta_count) {
+    agent = StoredText(bytes.data() + body.values_at).bytes();
+    for (uint32_t left = shape.agent_at; left > 0; --left) agent = StoredText(agent.end()).bytes();
+    number = space_.namespaces().At(shape.ns).names->UseAgent(agent);
+  }
+  UseShape(shape);
+  value_.assign(1, static_cast<char>(flags));
+  AppendShapeId(value_, shape.id, number);
+  value_ += bytes.substr(0, body.options_at);
+  if (shape.id == 0) AppendSized(value_, shape.description);
+  value_.append(bytes.begin() + body.options_at, number == 0 ? bytes.end() : agent.begin());
+  if (number != 0) value_.append(SessionView::kSharedAgent).append(agent.end(), bytes.end());
 }
 
 Result<void> SessionLoader::CheckPlace(const SessionKey& key) const {
@@ -111,12 +133,7 @@ Result<void> SessionLoader::Add(const Session& session) {
   TRY_VOID(CheckPlace(session.key));
   if (body->is_logged_out) space_.RecordStoreFeature();
 
-  value_.clear();
-  value_ += static_cast<char>(flags);
-  AppendShape(shape);
-  value_ += session.body.substr(0, body->options_at);
-  if (shape.id == 0) AppendSized(value_, shape.description);
-  value_ += session.body.substr(body->options_at);
+  Encode(flags, shape, session.body, *body);
   Entry* entry = space_.writer().Insert(session.key, value_, session.deadline);
   if (!session.rotated.empty()) {
     TRY_VOID(AddRotated(session, body->rotated));

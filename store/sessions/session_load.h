@@ -70,12 +70,15 @@ class SessionLoader {
     std::string description;  // if not shared: holds a reference to each name
     uint32_t meta_count = 0;
     uint32_t field_count = 0;
+    uint32_t agent_at = 0;  // the index of kAgentMeta among the meta, or meta_count
   };
 
   [[nodiscard]] Result<uint32_t> FindNamespace(uint32_t id) const;
   [[nodiscard]] Result<void> CheckPlace(const SessionKey& key) const;
   [[nodiscard]] Result<void> AddRotated(const Session& session, std::string_view keys);
-  void AppendShape(const Loaded& shape);
+  void UseShape(const Loaded& shape);
+  /// Sets `value_` to the value of a valid body, and adds references to what that shares.
+  void Encode(uint8_t flags, const Loaded& shape, std::string_view bytes, const SessionBody& body);
   void Release(const Loaded& shape);
 
   SessionSpace& space_;

@@ -207,7 +207,7 @@ void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& e
   if (sessions_.PolicyOf(&ns).quota.any()) [[unlikely]]
     ns.quota_state.TombstonesOf(session.anonymous())
         .Add(1 + session.rotated_count(), ending.tombstone_until, now);
-  ReleaseShape(session, sessions_.namespaces().shapes(), *ns.names);
+  ReleaseShared(session, sessions_.namespaces().shapes(), *ns.names);
   sessions_.LeaveTombstone(session_key, entry, ending.tombstone_until, now);
 }
 
@@ -537,7 +537,7 @@ void SessionWriter::Vacate(const SessionKey& key, TimeMs time, TimeMs until) {
   std::vector<SessionKey> rotated;
   rotated.reserve(session.rotated_count());
   for (size_t i = 0; i < session.rotated_count(); ++i) rotated.push_back(session.rotated_key(i));
-  ReleaseShape(session, sessions_.namespaces().shapes(), *ns.names);
+  ReleaseShared(session, sessions_.namespaces().shapes(), *ns.names);
   sessions_.table().Erase(key.ref(), entry);
   for (const SessionKey& token : rotated) sessions_.OrphanRotated(token, until, time);
 }

@@ -133,19 +133,9 @@ void SnapshotEncoder::OnSession(const CapturedSession& session) {
   items_ += view.key;
   items_ += session.value[0];
   Deadline(session.deadline);
-  // After the flags and shape, a session has the same encoding in a snapshot as in memory, except
-  // that an inline shape description is omitted.
-  std::string_view body = session.value.substr(1 + VarintBytes(view.shape));
-  std::string_view rest;
-  if (lone) {
-    const size_t before = static_cast<size_t>(view.user.end() - body.data());
-    const size_t size = view.description.size();
-    rest = body.substr(before + VarintBytes(size) + size);
-    body = body.substr(0, before);
-  }
-  Number(body.size() + rest.size());
-  items_ += body;
-  items_ += rest;
+  const std::array<std::string_view, 4> body = BodyOf(session.value, view, session.names);
+  Number(body[0].size() + body[1].size() + body[2].size() + body[3].size());
+  for (const std::string_view part : body) items_ += part;
   if (!session.rotated.empty()) items_ += static_cast<char>(session.rotated.size());
   for (const RotatedToken& rotated : session.rotated) {
     items_ += rotated.nonce.view();

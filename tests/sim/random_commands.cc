@@ -12,7 +12,7 @@ constexpr size_t kRemembered = 40;
 
 const std::vector<std::string> kNamespaces = {"shop", "blog", "bank"};
 const std::vector<std::string> kUsers = {"ana", "bob", "{tag}carl"};
-const std::vector<std::string> kNames = {"a", "b", "c", "d"};
+const std::vector<std::string> kNames = {"a", "agent", "c", "d"};
 
 void Remember(std::deque<std::string>& in, std::string_view what) {
   if (what.empty()) return;

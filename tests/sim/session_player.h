@@ -74,6 +74,7 @@ class SessionPlayer {
     for (uint64_t n = Below(pairs_max + 1); n > 0; --n) {
       // Some names occur once, and some are too long to be shared.
       std::string name = "f" + std::to_string(Below(names));
+      if (name == "f1") name = kAgentMeta;  // Sessions share its longer values.
       if (Below(200) == 0) name += std::string(600, 'n');
       words.push_back(name);
       words.push_back(Below(3) == 0 ? std::string(Below(60), 'v') : std::to_string(Below(100'000)));

@@ -1,6 +1,7 @@
 #include "store/sessions/value/session_draft.h"
 
 #include <algorithm>
+#include <array>
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
@@ -36,6 +37,14 @@ char* PutValue(char* out, const SessionItem& item) {
 size_t ValueBytes(const SessionItem& item) {
   if (item.deleted) return 1;
   return item.stored_value.empty() ? StoredSize(item.value) : item.stored_value.size();
+}
+
+/// See FieldNames::UseAgent.
+uint32_t UseAgent(const SessionItem& agent, FieldNames& names) {
+  if (!agent.stored_value.empty()) return names.UseAgent(agent.stored_value);
+  if (agent.value.size() > FieldNames::kAgentBytesMax) return 0;
+  std::array<char, TextBytesMax(FieldNames::kAgentBytesMax)> stored;
+  return names.UseAgent({stored.data(), PutText(stored.data(), agent.value)});
 }
 
 void SkipVarint(const char*& at) {
@@ -229,18 +238,16 @@ bool SessionDraft::Fits(const SessionShape& shape, const FieldNames& names) cons
          std::all_of(fields.all().begin(), fields.all().end(), same);
 }
 
-void SessionDraft::AppendShape(SessionShapes& shapes, FieldNames& names, std::string& shape,
-                               std::string& description) const {
+uint32_t SessionDraft::UseShape(SessionShapes& shapes, FieldNames& names,
+                                std::string& description) const {
   if (KeepsShape()) {
-    AppendVarint(shape, head.shape);
     if (head.shape == 0) AppendSized(description, head.description);
-    return;
+    return head.shape;
   }
   if (const uint32_t id = shapes.newest(); id != 0 && Fits(shapes.At(id), names)) {
     shapes.UseAgain(id);
-    AppendVarint(shape, id);
     if (loaded_) ReleaseShape(*loaded_, shapes, names);
-    return;
+    return id;
   }
   std::string bytes;
   const auto append_names = [&](const std::vector<SessionItem>& items) {
@@ -256,9 +263,9 @@ void SessionDraft::AppendShape(SessionShapes& shapes, FieldNames& names, std::st
   append_names(meta.all());
   append_names(fields.all());
   const uint32_t id = shapes.Use(bytes, names);
-  AppendVarint(shape, id);
   if (id == 0) AppendSized(description, bytes);
   if (loaded_) ReleaseShape(*loaded_, shapes, names);
+  return id;
 }
 
 size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::string& out) const {
@@ -277,8 +284,12 @@ size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::strin
   if (versions) flags |= SessionView::kVersions;
 
   out += static_cast<char>(flags);
+  // Look at the names first, because a new shape can release them.
+  const auto agent = std::ranges::find(meta.all(), kAgentMeta, &SessionItem::name);
+  const uint32_t agent_number = agent == meta.all().end() ? 0 : UseAgent(*agent, names);
+  const SessionItem* const shared = agent_number == 0 ? nullptr : &*agent;
   std::string description;
-  AppendShape(shapes, names, out, description);
+  AppendShapeId(out, UseShape(shapes, names, description), agent_number);
   AppendVarint(out, head.version);
   AppendVarint(out, head.serial);
   AppendTime(out, head.created, kU40);
@@ -300,12 +311,14 @@ size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::strin
   for (const SessionItem& item : fields.all()) bytes_max += ValueBytesMax(item);
   out.resize(head_bytes + bytes_max);
   char* end = out.data() + head_bytes;
-  for (const SessionItem& item : meta.all()) end = PutValue(end, item);
+  for (const SessionItem& item : meta.all())
+    end = &item == shared ? PutBytes(end, SessionView::kSharedAgent) : PutValue(end, item);
   for (const SessionItem& item : fields.all()) {
     if (versions) end = PutVarint(end, item.version);
     end = PutValue(end, item);
   }
   out.resize(static_cast<size_t>(end - out.data()));
+  if (loaded_) names.ReleaseAgent(loaded_->agent);
   return head_bytes;
 }
 
@@ -323,6 +336,7 @@ bool ReplaceFields(const Entry& entry, const SessionView& session, const FieldNa
   ByteReader in(entry.value());
   *end++ = static_cast<char>(in.Int<uint8_t>() | SessionView::kVersions);
   end = PutVarint(end, in.Varint());  // Copy the shape id.
+  if (session.agent != 0) end = PutVarint(end, in.Varint());
   (void)in.Varint();
   end = PutVarint(end, version);
 

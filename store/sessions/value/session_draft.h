@@ -74,16 +74,17 @@ struct SessionDraft {
   void ForgetDeletions();
 
   /// Appends the encoded session to `out` and returns the size of its head. The new value takes
-  /// over a loaded session's shape and name references, so the caller must replace the old
-  /// value or stop counting it.
+  /// over a loaded session's references to its shape, names and agent, so the caller must replace
+  /// the old value or stop counting it.
   size_t Encode(SessionShapes& shapes, FieldNames& names, std::string& out) const;
 
  private:
   /// Whether the draft has the shape of the loaded session.
   [[nodiscard]] bool KeepsShape() const;
   [[nodiscard]] bool Fits(const SessionShape& shape, const FieldNames& names) const;
-  void AppendShape(SessionShapes& shapes, FieldNames& names, std::string& shape,
-                   std::string& description) const;
+  /// Returns the id of the shape. If that is 0, sets `description` to the sized description.
+  [[nodiscard]] uint32_t UseShape(SessionShapes& shapes, FieldNames& names,
+                                  std::string& description) const;
 
   std::optional<SessionView> loaded_;
   TimeMs remembered_until_ = 0;  // SessionDevice::RememberedUntil of the device in `meta`

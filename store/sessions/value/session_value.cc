@@ -98,8 +98,14 @@ void WalkMeta(const SessionView& session, const FieldNames& names, SessionText* 
               Visit visit) {
   if (session.meta_count == 0) return;
   ItemCursor cursor{session.names, PlainValues(session)};
-  for (uint32_t left = session.meta_count; left > 0; --left)
-    visit(NextItem(cursor, names, false, buffer));
+  for (uint32_t left = session.meta_count; left > 0; --left) {
+    SessionItem item = NextItem(cursor, names, false, buffer);
+    if (session.agent != 0 && item.name == kAgentMeta) {
+      item.stored_value = names.Agent(session.agent);
+      if (buffer != nullptr) item.value = StoredText(item.stored_value.data()).Text(*buffer);
+    }
+    visit(item);
+  }
 }
 
 void WalkFields(const SessionView& session, const FieldNames& names, SessionText* buffer,
@@ -137,7 +143,9 @@ SessionView ViewSession(const Entry& entry, const SessionShapes& shapes,
   Cursor in(session.key.end());
   const auto flags = static_cast<uint8_t>(in.Int<uint8_t>());
   session.flags = flags;
-  session.shape = static_cast<uint32_t>(in.Varint());
+  const uint64_t shape_id = in.Varint();
+  session.shape = static_cast<uint32_t>(shape_id / 2);
+  if (shape_id % 2 != 0) session.agent = static_cast<uint32_t>(in.Varint());
   session.version = static_cast<uint32_t>(in.Varint());
   session.serial = in.Varint();
   session.created =
@@ -185,6 +193,27 @@ SessionView ViewSession(const Entry& entry, const SessionShapes& shapes,
   return session;
 }
 
+void AppendShapeId(std::string& out, uint32_t shape, uint32_t agent) {
+  AppendVarint(out, uint64_t{shape} * 2 + (agent != 0 ? 1 : 0));
+  if (agent != 0) AppendVarint(out, agent);
+}
+
+std::array<std::string_view, 4> BodyOf(std::string_view value, const SessionView& session,
+                                       const FieldNames& names) {
+  DCHECK(session.compressed_entry == nullptr && session.end == value.end());
+  Cursor in(value.data() + 1);
+  if (in.Varint() % 2 != 0) in.Varint();
+  const std::string_view front(in.at(), session.user.end());
+  const char* const options = session.shape == 0 ? session.description.end() : front.end();
+  if (session.agent == 0) return {front, {options, session.end}};
+  ItemCursor cursor{session.names, session.values};
+  while (NextItem(cursor, names, false, nullptr).name != kAgentMeta) continue;
+  return {front,
+          {options, cursor.value - SessionView::kSharedAgent.size()},
+          names.Agent(session.agent),
+          {cursor.value, session.end}};
+}
+
 std::optional<SessionBody> CheckSessionBody(uint8_t flags, std::string_view body,
                                             uint32_t meta_count, uint32_t field_count) {
   const auto has = [flags](uint8_t flag) { return (flags & flag) != 0; };
@@ -204,6 +233,7 @@ std::optional<SessionBody> CheckSessionBody(uint8_t flags, std::string_view body
     out.rotated = in.Bytes(count * SessionKey::kBytes);
   }
   if (has(SessionView::kVersions)) out.is_logged_out = in.Varint() > UINT32_MAX;
+  out.values_at = static_cast<size_t>(in.at() - body.data());
   for (uint64_t left = uint64_t{meta_count} + field_count; left > 0 && in.ok(); --left) {
     const bool is_field = left <= field_count;
     if (is_field && has(SessionView::kVersions))
@@ -233,7 +263,9 @@ size_t SessionItem::Bytes() const {
 uint64_t ItemBytesBound(const SessionView& session, const Entry& entry) {
   // Each field name is either in the dictionary or spelled out in the shape's description.
   const uint64_t count = uint64_t{session.meta_count} + session.field_count;
-  return entry.plain_size() * kTextPerStoredMax + count * FieldNames::kNameBytesMax +
+  const uint64_t stored =
+      entry.plain_size() + (session.agent != 0 ? FieldNames::kAgentBytesMax : 0);
+  return stored * kTextPerStoredMax + count * FieldNames::kNameBytesMax +
          session.description.size();
 }
 
@@ -242,7 +274,9 @@ uint64_t CountedBytes(const SessionView& session, const Entry& entry, const Sess
   const uint64_t name_bytes = session.shape != 0
                                   ? shapes.At(session.shape).name_bytes
                                   : NameBytes(SessionShape::Read(session.description), names);
-  const uint64_t value_bytes = entry.plain_size() - HeadBytes(session, entry);
+  uint64_t value_bytes = entry.plain_size() - HeadBytes(session, entry);
+  if (session.agent != 0)
+    value_bytes += names.Agent(session.agent).size() - SessionView::kSharedAgent.size();
   const uint64_t free_bytes = session.may_have_deleted() ? session.field_count : 0;
   return CountedHeadBytes(session.user.size(), session.rotated_count()) + name_bytes + value_bytes -
          free_bytes;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -29,7 +30,9 @@ using SeenSerial = std::pair<TimeMs, uint64_t>;
 ///   +------+-------+---------+--------+---------+-------+---------+-------------+----------------+
 ///     u8    varint   varint    varint    u40      sized   by flag
 ///
-///   shape    the id of a SessionShape; 0: a sized description precedes the options
+///   shape    twice the id of a SessionShape; id 0: a sized description precedes the options.
+///            Plus 1 if the agent is shared: its number in FieldNames then follows as a varint,
+///            and kSharedAgent takes its place among the meta values
 ///   created  the low bits of a time less than 34 years before the entry's deadline
 ///   values   see session_text.h
 ///
@@ -59,6 +62,8 @@ struct SessionView {
   static constexpr uint8_t kAuthAt = 32;
   static constexpr uint8_t kRotated = 64;
   static constexpr uint8_t kVersions = 128;
+  /// The stored form of an empty text.
+  static constexpr std::string_view kSharedAgent{"\0", 1};
   /// The bit for `awaits_use` in the count of rotated tokens.
   static constexpr uint8_t kAwaitsUse = 128;
 
@@ -67,6 +72,7 @@ struct SessionView {
   bool awaits_use = false;
   uint32_t version = 0;
   uint32_t shape = 0;         // 0: the description is stored inline
+  uint32_t agent = 0;         // see FieldNames::UseAgent
   uint64_t shape_number = 0;  // SessionShape::number
   uint64_t serial = 0;        // creation order; see Revocation
   TimeMs seen = 0;
@@ -135,13 +141,23 @@ struct SessionView {
   return static_cast<size_t>(session.values - entry.stored().data());
 }
 
-/// The validated parts of an untrusted session body: the bytes after the shape id, without a
-/// description.
+/// Appends the `shape` of a session's value, and the number of its agent unless that is 0.
+void AppendShapeId(std::string& out, uint32_t shape, uint32_t agent);
+
+/// A session's *body* is what snapshots store of it, and holds nothing that is local to the
+/// process: its value from the version on, without a description, and with the agent among the meta
+/// values. Returns the body in parts. `value` is that of `session`, which must not be compressed.
+[[nodiscard]] std::array<std::string_view, 4> BodyOf(std::string_view value,
+                                                     const SessionView& session,
+                                                     const FieldNames& names);
+
+/// The validated parts of an untrusted body.
 struct SessionBody {
   uint64_t serial = 0;
   std::string_view user;
   std::string_view rotated;  // as in SessionView
   size_t options_at = 0;     // where a description would be
+  size_t values_at = 0;
   bool is_logged_out = false;
 };
 /// Validates a session body with these flags and item counts. nullopt if malformed. O(items).
@@ -170,8 +186,9 @@ struct SessionItem {
 [[nodiscard]] uint64_t ItemBytesBound(const SessionView& session, const Entry& entry);
 
 /// The bytes charged to a session in its namespace: CountedHeadBytes, its names and its stored
-/// values. The first byte of a field's version is not charged, so the charge does not grow when
-/// a session starts storing versions. O(1) if its shape is shared, else O(names).
+/// values, with a shared agent in full. The first byte of a field's version is not charged, so the
+/// charge does not grow when a session starts storing versions. O(1) if its shape is shared, else
+/// O(names).
 [[nodiscard]] uint64_t CountedBytes(const SessionView& session, const Entry& entry,
                                     const SessionShapes& shapes, const FieldNames& names);
 
@@ -201,7 +218,12 @@ void ForEachStoredMeta(const SessionView& session, const FieldNames& names,
 void ForEachStoredField(const SessionView& session, const FieldNames& names,
                         FunctionRef<void(const SessionItem&)> visit);
 
-/// Drops the references that an erased session holds to its shape or names.
+/// Drops the references that a session holds to its shape or names.
 void ReleaseShape(const SessionView& session, SessionShapes& shapes, FieldNames& names);
+/// Drops all references that an erased session holds.
+inline void ReleaseShared(const SessionView& session, SessionShapes& shapes, FieldNames& names) {
+  ReleaseShape(session, shapes, names);
+  names.ReleaseAgent(session.agent);
+}
 
 }  // namespace cloakroom

@@ -40,7 +40,7 @@ class SessionMachine {
   const std::vector<std::string> kNamespaces = {"shop", "blog"};
   // The first has so many sessions that its index is ordered.
   const std::vector<std::string> kUsers = {"crowd", "ana", "bob", "{tag}carl"};
-  const std::vector<std::string> kNames = {"a", "b", "c", "d", "e"};
+  const std::vector<std::string> kNames = {"a", "b", "c", "d", "agent"};
 
   // ---- choices
 
@@ -57,7 +57,10 @@ class SessionMachine {
     std::vector<std::string> words;
     for (uint64_t n = dice_.Below(pairs_max + 1); n > 0; --n) {
       words.push_back(kNames[dice_.Below(kNames.size())]);
-      words.push_back(std::to_string(dice_.Below(1000)));
+      const uint64_t number = dice_.Below(1000);
+      // Sessions share an agent if it is long enough.
+      words.push_back(words.back() == kAgentMeta ? std::string(number % 40, '\\')
+                                                 : std::to_string(number));
     }
     return words;
   }

@@ -235,7 +235,8 @@ void SessionMachine::Get() {
   ASSERT_EQ(view.abs(), session.abs());
   const FieldNames& names = *shard_.space.NamespaceOf(view).names;
   std::map<std::string, std::string> meta;
-  ForEachMeta(view, names, [&](const SessionItem& item) { meta.emplace(item.name, item.value); });
+  ForEachClientMeta(view, names,
+                    [&](const SessionItem& item) { meta.emplace(item.name, item.value); });
   ASSERT_EQ(meta, session.meta);
   size_t fields = 0;
   ForEachField(view, names, [&](const SessionItem& item) {

@@ -150,7 +150,7 @@ TEST(SessionValueTest, ComesBackAsItWasStored) {
   EXPECT_EQ(view.rotated, draft.rotated);
   EXPECT_TRUE(view.flags & SessionView::kByPut);
   EXPECT_EQ(ItemsOf(view, shared.names), "ip=10.0.0.1;cart@5=;gone@6 gone;");
-  ReleaseShape(view, shared.shapes, shared.names);
+  ReleaseShared(view, shared.shapes, shared.names);
   shared.ExpectUnused();
 }
 
@@ -212,6 +212,8 @@ TEST(SessionValueTest, CountsWhatItShares) {
   const uint32_t seed = 5;
   std::mt19937 random(seed);
   const std::vector<std::string> pool = {"a", "b", "c", "d", "e", std::string(200, 'l')};
+  const std::vector<std::string> agents = {"curl", std::string(100, 'a'), std::string(100, '('),
+                                           std::string(512, '\\'), std::string(2000, 'a')};
   Shared shared;
   struct Kept {
     EntryBlock block;
@@ -226,7 +228,7 @@ TEST(SessionValueTest, CountsWhatItShares) {
       const SessionView view = ViewSession(*sessions[at].block, shared.shapes);
       ASSERT_EQ(ItemsOf(view, shared.names), sessions[at].items) << "seed " << seed;
       if (random() % 4 == 0) {
-        ReleaseShape(view, shared.shapes, shared.names);
+        ReleaseShared(view, shared.shapes, shared.names);
         std::swap(sessions[at], sessions.back());
         sessions.pop_back();
         continue;
@@ -240,17 +242,41 @@ TEST(SessionValueTest, CountsWhatItShares) {
       texts.push_back(changes > 4 ? "n" + std::to_string(i) : pool[random() % pool.size()]);
     for (const std::string& text : texts) draft.fields.Set(text, "1", 1 + random() % 2);
     if (random() % 3 == 0) draft.meta.Set(pool[random() % 3], "m");
+    if (random() % 3 == 0) draft.meta.Set(kAgentMeta, agents[random() % agents.size()]);
     if (random() % 9 == 0) draft.head.idle_ms += 1000;
+    const uint64_t charge = draft.CountedBytes();
     EntryBlock block = StoredDraft(draft, shared);
-    std::string items = ItemsOf(ViewSession(*block, shared.shapes), shared.names);
+    const SessionView stored = ViewSession(*block, shared.shapes);
+    ASSERT_EQ(CountedBytes(stored, *block, shared.shapes, shared.names), charge) << "seed " << seed;
+    std::string items = ItemsOf(stored, shared.names);
     if (change)
       sessions[at] = {std::move(block), std::move(items)};
     else
       sessions.push_back({std::move(block), std::move(items)});
   }
   for (const Kept& each : sessions)
-    ReleaseShape(ViewSession(*each.block, shared.shapes), shared.shapes, shared.names);
+    ReleaseShared(ViewSession(*each.block, shared.shapes), shared.shapes, shared.names);
   shared.ExpectUnused();
+}
+
+// Anybody can send any agent, so the table must be bounded, and a session beyond it must be whole.
+TEST(SessionValueTest, SharesOnlySoManyAgentsAndGivesTheSameBodyEitherWay) {
+  Shared shared;
+  for (size_t i = 0; i < TextTable::kTextsMax + 10; ++i) {
+    const std::string agent = "Mozilla/5.0 (X11; Linux x86_64) Firefox/" + std::to_string(i);
+    SessionDraft draft = SomeDraft();
+    draft.meta.Set("ip", "10.0.0.1");
+    draft.meta.Set(kAgentMeta, agent);
+    draft.fields.Set("cart", "3", 1);
+    const EntryBlock block = StoredDraft(draft, shared);
+    const SessionView view = ViewSession(*block, shared.shapes);
+    ASSERT_EQ(ItemsOf(view, shared.names), "ip=10.0.0.1;agent=" + agent + ";cart@1=3;");
+    ASSERT_EQ((*block).value().find(agent) == std::string_view::npos, i < TextTable::kTextsMax);
+    std::string body;
+    for (const std::string_view part : BodyOf((*block).value(), view, shared.names)) body += part;
+    ASSERT_NE(body.find(agent), std::string::npos);
+    ASSERT_TRUE(CheckSessionBody(view.flags, body, 2, 1));
+  }
 }
 
 // The short way to update a session must write what taking it apart writes, byte for byte: replicas
@@ -279,6 +305,7 @@ TEST(SessionValueTest, FieldsAreReplacedAsIfTakenApart) {
     if (random() % 4 == 0) draft.rotated = std::string(SessionKey::kBytes, 's');
     if (random() % 4 == 0) draft.head.forgotten = 200;
     for (size_t left = random() % 3; left > 0; --left) draft.meta.Set(some(names), some(texts));
+    if (random() % 2 == 0) draft.meta.Set(kAgentMeta, some(texts));
     const uint32_t versions = random() % 2 == 0 ? 1 : 300;
     for (size_t left = random() % 8; left > 0; --left)
       draft.fields.Set(some(names), some(texts), 1 + random() % versions);

@@ -121,6 +121,10 @@ class QuotaMachine {
       return CheckRefusal(before);
     }
     ASSERT_EQ(error, free_error);
+    if (!error.empty()) {  // A reused token leaves a trace only where the quota has room.
+      shard_.batch.Clear();
+      return free_.batch.Clear();
+    }
     // The evictions come first, and the rest is what the verb does without a quota.
     const std::string ops = shard_.batch.bytes();
     ASSERT_TRUE(ops.ends_with(free_.batch.bytes()));
