@@ -3,17 +3,17 @@
 module Cloakroom
   module Session
     # A login that is not stored yet. LoginWriter stores it.
-    #   proof    what authenticates the user:
-    #              :credential  the request has checked one, such as a password
-    #              :reauth      the session, and a further credential that the request has checked
-    #              :session     only the session
-    #              :cookie      a remember cookie
-    #              :switch      nothing, because this is no login: the owner begins or ends an impersonation
-    #   began    when the check began, as an AuthAge.now or a Time. The server refuses the login if the user was logged
-    #            out everywhere since, by the rule "a revocation refuses earlier logins"
-    #   limited  whether the session limit applies; false if the login replaces another session of the user
-    #   written  the keys that the request has assigned, even if their values did not change
-    #   data     session data that name the user, for her Label
+    #   proof      what authenticates the user:
+    #                :credential  the request has checked one, such as a password
+    #                :reauth      the session, and a further credential that the request has checked
+    #                :session     only the session
+    #                :cookie      a remember cookie
+    #                :switch      nothing: the owner begins or ends an impersonation, which Storage#switch_user stores
+    #   began      when the check began, as an AuthAge.now or a Time. The server refuses the login if the user was
+    #              logged out everywhere since, by the rule "a revocation refuses earlier logins"
+    #   limited    whether the session limit applies; false if the login replaces another session of the user
+    #   written    the keys that the request has assigned, even if their values did not change
+    #   data       session data that name the user, for her Label
     #   acting_as  the customer whom the user impersonates from now on, or nil
     Login = Struct.new(:user, :proof, :began, :limited, :written, :data, :acting_as, keyword_init: true) do
       def switch? = proof == :switch

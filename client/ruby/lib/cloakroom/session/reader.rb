@@ -10,10 +10,14 @@ module Cloakroom
       # for a sign of theft: it counts it, and under the policy "on-reuse revoke" ends the session. With NOREUSE, any
       # command with such an id fails with REPLACED instead, and has no effect.
       PEEK = %w[NOTOUCH NOREUSE].freeze
+      # Every page sends these words, and redis-rb copies each argument that is not binary.
+      GET, JOINED, NS = %w[SESSION.GET JOINED NS].map { |word| word.b.freeze }
+      NO_EXTEND = %w[NOEXTEND WITHTTL].map(&:b).freeze
+      private_constant :GET, :JOINED, :NS, :NO_EXTEND
 
       def initialize(connection, namespace)
         @connection = connection
-        @namespace = namespace
+        @namespace = namespace.to_s.b
       end
 
       # Reads a session. Returns nil, or these binary strings: user, version, handle, number of metadata pairs, the
@@ -25,17 +29,19 @@ module Cloakroom
       # Like #read, but does not extend the session. If that is due, yields the milliseconds that the session has left.
       # An older server extends it at once.
       def read_unextended(token, options)
-        compat = @connection.compat
-        compat.with_joined(@namespace, token, options) do
-          compat.with_no_extend do |added|
-            elements = read_joined(token, options + added)
-            next elements if elements.nil? || added.empty?
+        return read(token, options) if @connection.compat.server_before_v07?
 
-            ttl, quiet = elements.slice!(3, 2)
-            yield ttl.to_i if quiet == "0"
-            elements
-          end
-        end
+        elements = read_joined(token, options + NO_EXTEND)
+        return unless elements
+
+        ttl = elements.delete_at(3)
+        quiet = elements.delete_at(3)
+        yield ttl.to_i if quiet == "0"
+        elements
+      rescue Redis::CommandError => e
+        raise unless @connection.compat.learn_server_before_v07(e)
+
+        read(token, options)
       end
 
       # The Revision of a user's session, or nil. This does not extend the session, and needs version 0.5.0.
@@ -51,7 +57,7 @@ module Cloakroom
 
       # The server sends an array instead of one string if it finds no separator that the session does not contain.
       def read_joined(token, options)
-        reply = @connection.call("SESSION.GET", token, "JOINED", *options, "NS", @namespace)
+        reply = @connection.call(GET, token, JOINED, *options, NS, @namespace)
         return reply&.map(&:b) unless reply.is_a?(String)
 
         split(reply.force_encoding(Encoding::BINARY))
@@ -60,8 +66,10 @@ module Cloakroom
       # Splits a JOINED reply, whose first byte is the separator. A space needs a regexp, because String#split treats a
       # single space as any run of whitespace.
       def split(joined)
-        separator = joined.start_with?(" ") ? / / : joined[0]
-        joined.split(separator, -1).drop(1)
+        separator = joined[0]
+        elements = joined.split(separator == " " ? / / : separator, -1)
+        elements.shift
+        elements
       end
     end
   end

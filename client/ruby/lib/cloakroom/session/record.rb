@@ -25,7 +25,7 @@ module Cloakroom
       include RecordState
       include RecordWrites
 
-      NO_REUSE = %w[NOREUSE].freeze
+      NO_REUSE = ["NOREUSE".b].freeze
       private_constant :NO_REUSE
 
       attr_reader :token, :user, :handle, :private_meta

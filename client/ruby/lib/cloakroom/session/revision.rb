@@ -11,10 +11,10 @@ module Cloakroom
       # Parses the result of Reader#read, consuming the array.
       def self.parse(elements)
         user, version, handle, meta_size = elements.shift(4)
-        meta = take_pairs(elements.shift(2 * meta_size.to_i))
+        meta = take_meta(elements, meta_size.to_i)
         fields = take_pairs(elements)
         user = user.empty? ? nil : user.force_encoding(Encoding::UTF_8)
-        new(version.to_i, fields, user, handle.force_encoding(Encoding::UTF_8), meta.slice(*Client::REQUEST_META))
+        new(version.to_i, fields, user, handle.force_encoding(Encoding::UTF_8), meta)
       end
 
       # Empties an array of names and values into a Hash.
@@ -26,7 +26,18 @@ module Cloakroom
         end
         hash
       end
-      private_class_method :take_pairs
+
+      # Removes +count+ pairs from the array, and returns those that a request needs.
+      def self.take_meta(elements, count)
+        meta = {}
+        count.times do
+          name = elements.shift
+          value = elements.shift
+          meta[Client.text(name)] = value if Client::REQUEST_META.include?(name)
+        end
+        meta
+      end
+      private_class_method :take_pairs, :take_meta
 
       def initialize(version, fields, user = nil, handle = nil, private_meta = nil)
         @version = version

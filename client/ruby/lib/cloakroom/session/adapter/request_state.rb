@@ -115,7 +115,10 @@ module Cloakroom
       # The id under which the session is stored now, or nil.
       def stored_id
         token = core.record.token
-        Rack::Session::SessionId.new(token) if token
+        return unless token
+
+        @stored_id = Rack::Session::SessionId.new(token) unless @stored_id&.public_id.equal?(token)
+        @stored_id
       end
 
       # Whether +id+ refers to this request's session. During the commit, Rack may pass another middleware's id.

@@ -23,11 +23,17 @@ module Cloakroom
           begin
             yield true
           rescue Redis::CommandError => e
-            raise unless @rejection.match?(e.message.b)
+            raise unless learn_from(e)
 
-            @rejected_at = now
             yield false
           end
+        end
+
+        # Returns whether +error+ is the rejection of the option, and remembers that.
+        def learn_from(error)
+          is_rejection = @rejection.match?(error.message.b)
+          @rejected_at = now if is_rejection
+          is_rejection
         end
 
         private

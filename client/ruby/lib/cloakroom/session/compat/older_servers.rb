@@ -8,17 +8,13 @@ module Cloakroom
       # The fallbacks of one Connection for servers before version 0.7.0. In each method, the block sends the command as
       # a current server takes it.
       class OlderServers
-        NO_EXTEND = %w[NOEXTEND WITHTTL].freeze
-        NONE = [].freeze
-        private_constant :NO_EXTEND, :NONE
-
         def initialize(connection)
           @connection = connection
           @joined = Feature.new(/\AERR unknown option '(?:JOINED|NOREUSE)'/)
           @auth_age = Feature.new(/\AERR (?:unknown option 'AUTHAGE'|(?!unknown ).*AUTHAGE)/)
           @seen = Feature.new(/\AERR unknown option 'SEEN'/)
           @no_reuse = Feature.new(/\AERR unknown option 'NOREUSE'/)
-          @ttl = Feature.new(/\AERR unknown option '(?:NOEXTEND|WITHTTL)'/)
+          @ttl = Feature.new(/\AERR unknown option '(?:JOINED|NOREUSE|NOEXTEND|WITHTTL)'/)
           @reason = Feature.new(/\AERR .*\bREASON\b/)
           @explain = Feature.new(/\A(?:ERR|NOPERM)/)
         end
@@ -82,14 +78,17 @@ module Cloakroom
           nil
         end
 
-        # Servers before 0.7.0 lack NOEXTEND and WITHTTL for SESSION.GET. Yields both options, or none.
-        def with_no_extend = @ttl.use { |supported| yield supported ? NO_EXTEND : NONE }
+        # Whether a recent read has shown that the server lacks NOEXTEND and WITHTTL.
+        def server_before_v07? = @ttl.missing?
 
-        # Like #with_no_extend, for WITHTTL alone.
-        def with_ttl = @ttl.use { |supported| yield supported ? %w[WITHTTL] : NONE }
+        # Returns whether +error+, the reply to a read with these options, shows that.
+        def learn_server_before_v07(error) = @ttl.learn_from(error)
+
+        # Yields the option WITHTTL, or none for such a server.
+        def with_ttl = @ttl.use { |supported| yield supported ? %w[WITHTTL] : [] }
 
         # Servers before 0.7.0 lack REASON. Yields that option with +text+, or none.
-        def with_reason(text) = @reason.use { |supported| yield supported ? ["REASON", text] : NONE }
+        def with_reason(text) = @reason.use { |supported| yield supported ? ["REASON", text] : [] }
 
         # Servers before 0.7.0 lack SESSION.EXPLAIN, and an account that was set up for them may not allow it.
         def if_explain_supported = @explain.use { |supported| yield if supported }
