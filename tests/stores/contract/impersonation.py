@@ -100,8 +100,8 @@ class Impersonation(StoreCase):
     @not_for(COPY)
     def test_entering_and_leaving_are_no_login(self) -> None:
         def login() -> list[tuple[typing.Any, ...]]:
-            return [(each["handle"], each["auth_at"] - each["created"], each["abs"] - each["created"])
-                    for each in self.devices("sam")]
+            return [(it["handle"], it["auth_at"] - it["created"], it["abs"] - it["created"])
+                    for it in self.devices("sam")]
 
         self.server.call("SESSION.POLICY", NAMESPACE, "SET", "preset", "aal2")
         browser = self.logged_in("sam")
