@@ -151,6 +151,7 @@ cloakroom_store_test(stores_sharing node stores/sharing_test.py)
 cloakroom_label(stores_sharing python FOR client/python)
 cloakroom_store_test(recipe_phpunit php stores/manual_test.py PHPUnit)
 cloakroom_store_test(recipe_minitest ruby stores/manual_test.py Minitest)
+cloakroom_store_test(rails_page ruby stores/rails/page_test.py)
 foreach(pages Node:node Python:python PHP:php Ruby:ruby)
   string(REGEX MATCH "(.*):(.*)" _ ${pages})
   cloakroom_store_test(pages_${CMAKE_MATCH_2} ${CMAKE_MATCH_2} stores/framework_pages_test.py
