@@ -7,9 +7,12 @@ from unittest import mock
 
 import fastapi
 import flask_login
+import flask_session
+import redis
 from clients import ClockCase, example
 from django.conf import settings
 from django.contrib.auth.decorators import login_required
+from django.contrib.sessions.backends import db
 from django.contrib.sessions.middleware import SessionMiddleware
 from django.http import HttpResponse, JsonResponse
 from django.test import AsyncClient, override_settings
@@ -100,13 +103,12 @@ class DjangoTest(ClockCase, DjangoCase):
         self.assertAlmostEqual(self.browser.session.ends_in(), 3000, delta=60)
 
     def test_middleware_that_skips_the_save_extends_nothing_as_with_the_db_engine(self):
-        from django.contrib.sessions.models import Session
         self.enterContext(override_settings(
             SESSION_SAVE_EVERY_REQUEST=True,
             MIDDLEWARE=[f"{__name__}.SkippingMiddleware", *settings.MIDDLEWARE[1:]]))
         for engine, use in (
                 ("django.contrib.sessions.backends.db",
-                 lambda: Session.objects.get(pk=self.key).expire_date),
+                 lambda: db.SessionStore.get_model_class().objects.get(pk=self.key).expire_date),
                 ("cloakroom.django", lambda: self.last_use(ANA.pk))):
             with self.subTest(engine), override_settings(SESSION_ENGINE=engine):
                 self.browser = type(self.browser)()
@@ -164,20 +166,21 @@ class FlaskTest(ClockCase, FlaskCase):
         self.assertEqual(self.visit(who), "ana")
 
     def test_subclass_that_skips_the_save_extends_nothing_as_with_flask_session(self):
-        from flask_session.sessions import RedisSessionInterface
-
         def skipping(base, name):
             def method(*args):
                 return "poll" not in request.args and getattr(base, name)(*args)
             return type("Skipping", (base,), {name: method})
 
         self.action = who
-        self.app.session_interface = skipping(RedisSessionInterface, "save_session")(
-            self.room.client.__class__(port=self.port), "usual:")
+        self.app.config.update(SESSION_TYPE="redis", SESSION_REDIS=redis.Redis(port=self.port))
+        flask_session.Session(self.app)
+        usual = self.app.session_interface
+        usual.__class__ = skipping(type(usual), "save_session")
         self.log_in()
         self.advance(600)
         self.poll("/?poll")
-        self.assertLess(self.client.ttl(f"usual:{self.cookies['session']}"), 31 * 86400 - 500)
+        ttl = self.client.ttl(f"session:{self.cookies['session']}")
+        self.assertAlmostEqual(ttl, 31 * 86400 - 600, delta=60)
         for name in ("save_session", "should_set_cookie", "should_set_storage"):
             self.app.session_interface = skipping(CloakroomInterface, name)(
                 self.client, self.room.namespace)
