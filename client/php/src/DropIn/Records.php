@@ -213,7 +213,7 @@ final class Records
             return new Read($id);
         }
         $hasTtl = $ttlOption && !isset($this->connection->lacks['WITHTTL']);
-        if (!$hasTtl && \count($reply) % 2 === 1) {
+        if ((\count($reply) - (int) $hasTtl) % 2 === 1) {
             $reply = OlderServer::withMissingVersion($reply);
         }
         [, $idle, $quietMs, $handle, $user, $version] = $reply;
