@@ -35,6 +35,13 @@ module HistoryCases
     assert_raises(ArgumentError) { data }
   end
 
+  def test_login_as_another_user_clears_the_previous_label_for_an_older_server
+    @options[:label] = ->(user) { "user #{user}" }
+    log_in
+    logout = commands { visit { |session| session[USER] = 8 } }.find { |args| args.include?("LOGOUT") }
+    assert_equal ["user_label", ""], logout[logout.index("user_label"), 2]
+  end
+
   def test_migrated_session_gets_its_label
     @options.update(take_over: true, label: ->(user) { "user #{user}" })
     @redis.set("rack:session:#{@cookie = SecureRandom.hex(16)}", Marshal.dump(USER => 7))

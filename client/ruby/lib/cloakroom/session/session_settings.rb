@@ -23,10 +23,9 @@ module Cloakroom
         settings
       end
 
-      # Servers before 0.7.0 do not clear the customer and the label by themselves.
       def after_logout
         settings = SessionSettings.new(@config, @browser, private_meta: @private_meta)
-        [Meta::ACTING_AS, Meta::LABEL].each { |name| settings.change(name, "") }
+        Meta.after_logout(@private_meta).each { |name, value| settings[name] = value }
         settings
       end
 
