@@ -37,6 +37,8 @@ DIFFERENCES = {
         "Fastify: Passport's login, and a login after regenerate, have twins": PAGE,
         "Better Auth: random calls give the same results as database sessions":
             "an impersonation ends with the employee's own session",
+        "idle timeout: a request just before expiry stays logged in":
+            "a running request extends its session after half of the real time that it had left",
     },
     "python": {
         "bearer_test.Core.test_headers_take_the_place_of_the_cookie": BEARER,
