@@ -14,6 +14,7 @@ VALID_UNTIL = "_valid_until"
 # The meta that names whom the session's user impersonates, and the meta that has his label. Meta
 # cannot be removed, so an empty value stands for none.
 ACTING_AS, USER_LABEL = "acting_as", "user_label"
+_LOGIN_META = frozenset({ACTING_AS.encode(), USER_LABEL.encode()})
 
 
 class Stored(NamedTuple):
@@ -23,7 +24,7 @@ class Stored(NamedTuple):
     version: int
     handle: str
     fields: dict[str, bytes]
-    meta: dict[str, bytes]
+    meta: dict[str, bytes]  # May be empty if it has neither ACTING_AS nor USER_LABEL.
     # The seconds that the session has left, if the read has left out an extension that is due.
     due_within_s: float | None = None
 
@@ -136,8 +137,9 @@ def joined(reply: Any, has_ttl: bool) -> Stored:
     due_within_s = int(parts[3]) / 1000 if has_ttl and not int(parts[4]) else None
     meta_at = 6 if has_ttl else 4
     fields_at = meta_at + 2 * int(parts[meta_at - 1])
+    has_login_meta = not _LOGIN_META.isdisjoint(parts[meta_at:fields_at:2])
     return Stored(user, int(parts[1]), parts[2].decode(), named(parts[fields_at:]),
-                  named(parts[meta_at:fields_at]), due_within_s)
+                  named(parts[meta_at:fields_at]) if has_login_meta else {}, due_within_s)
 
 
 def _meta(of: dict[str, Any]) -> dict[str, str]:

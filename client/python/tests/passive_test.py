@@ -18,7 +18,7 @@ from django.http import HttpResponse, JsonResponse
 from django.test import AsyncClient, override_settings
 from django.urls import path
 from django_site import ANA, DjangoCase, urlpatterns
-from flask import request, session
+from flask import jsonify, request, session
 from flask_site import FlaskCase, User, who
 from on_disk import wait_for
 
@@ -54,7 +54,7 @@ class DjangoTest(ClockCase, DjangoCase):
         self.assertEqual((response.cookies, response["Vary"]), ({}, "Cookie"))
         self.assertEqual(self.last_use(ANA.pk), before)
         self.assertGreater(self.visit(lambda _: self.last_use(ANA.pk)), before)
-        return response.json()["seconds"]
+        return response.json()
 
     def test_view_is_passive_although_middleware_reads_the_session_first(self):
         self.assertAlmostEqual(self.check_polls_and_pages(), 3000, delta=60)
@@ -93,9 +93,9 @@ class DjangoTest(ClockCase, DjangoCase):
     def test_session_ends_when_django_would_expire_it_and_staying_extends_that(self):
         self.log_in()
         with mock.patch("cloakroom._clock.advanced_s", 600):
-            self.assertAlmostEqual(self.browser.get("/time_left").json()["seconds"], 300, delta=60)
+            self.assertAlmostEqual(self.browser.get("/time_left").json(), 300, delta=60)
             self.browser.get("/stay")
-            self.assertAlmostEqual(self.browser.get("/time_left").json()["seconds"], 900, delta=60)
+            self.assertAlmostEqual(self.browser.get("/time_left").json(), 900, delta=60)
 
     def test_asking_outside_of_a_request_extends_nothing(self):
         self.log_in()
@@ -128,7 +128,7 @@ class FlaskTest(ClockCase, FlaskCase):
     def setUp(self):
         super().setUp()
         exec(example("frameworks/flask.md", "Passive requests"),
-             {"app": self.app, "session": session})
+             {"app": self.app, "session": session, "jsonify": jsonify})
         self.app.before_request(lambda: who() and None)
 
     def poll(self, url="/time-left", **headers):
@@ -146,7 +146,7 @@ class FlaskTest(ClockCase, FlaskCase):
         with mock.patch("cloakroom._clock.advanced_s", 30 * 86400):
             # Flask-Login marks the login as stale if the address or the agent changes.
             response = self.poll(**{"User-Agent": "another"})
-        self.assertAlmostEqual(response.json["seconds"], 3000, delta=60)
+        self.assertAlmostEqual(response.json, 3000, delta=60)
         self.assertEqual((response.headers.getlist("Set-Cookie"), self.last_use("ana")),
                          ([], before))
         self.assertGreater(self.visit(lambda: self.last_use("ana")), before)
@@ -161,7 +161,7 @@ class FlaskTest(ClockCase, FlaskCase):
         for is_over in (False, True):
             self.advance(2000)
             response = self.poll()
-            self.assertEqual((response.json["seconds"] is None,
+            self.assertEqual((response.json is None,
                               response.headers.getlist("Set-Cookie")), (is_over, []))
         self.assertEqual(self.visit(who), "ana")
 

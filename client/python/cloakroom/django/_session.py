@@ -13,10 +13,8 @@ An impersonation begins and ends with `auth.login` too. There `flush` keeps the 
 import copy
 import functools
 from collections.abc import Callable, Coroutine
-from datetime import datetime
 from typing import Any, Concatenate, NamedTuple
 
-import django
 from asgiref.sync import sync_to_async
 from django.conf import settings
 from django.contrib import auth
@@ -43,6 +41,7 @@ from .._updates import register_session
 from .._wire import P, Plan, T
 from ._audit import audit
 from ._callers import GET_USER, LOGIN, auth_caller, is_called_by_hijack
+from ._data import native, refresh, usual_lifetime
 from ._old import EXPIRY, storable
 from ._requests import header_finder
 from ._settings import configured, device_settings, option
@@ -53,34 +52,6 @@ _REFUSALS = SessionLimit, Blocked, Revoked, CookieNotSendable, UserMismatch
 _WHY_FLUSHED = {LOGIN: REPLACED_BY_LOGIN, GET_USER: PASSWORD_CHANGED}
 
 pickles.register_old_names(RequestState)
-
-
-def _native(data: Data) -> Data:
-    """Undoes `storable`, for the versions of Django that expect a datetime."""
-    if isinstance(data.get(EXPIRY), str) and django.VERSION < (4, 1):
-        return data | {EXPIRY: datetime.fromisoformat(data[EXPIRY])}
-    return data
-
-
-def _usual_lifetime(data: Data) -> Lifetime:
-    expiry = data.get(EXPIRY)
-    if isinstance(expiry, str):
-        return datetime.fromisoformat(expiry)
-    return int(expiry or settings.SESSION_COOKIE_AGE)
-
-
-def _refresh(cache: Data, before: Data, now: Data) -> bool:
-    """Copies other requests' changes into the cached data, so that a save cannot revert them. Keys
-    that this request changed too are left alone. Returns whether there is such a key."""
-    changed = [key for key in before.keys() | now.keys()
-               if before.get(key, ...) != now.get(key, ...)]
-    untouched = [key for key in changed if cache.get(key, ...) == before.get(key, ...)]
-    for key in untouched:
-        if key in now:
-            cache[key] = now[key]
-        else:
-            del cache[key]
-    return untouched != changed
 
 
 def _async(method: Callable[Concatenate[Any, P], T]
@@ -162,13 +133,13 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
             state.timer = extend_in_time(self._core, self._client)
         if self._core.token != key:
             self._session_key = self._core.token
-        return _native(data)
+        return native(data)
 
     def _reload(self, key: str) -> Data:
         """Reads a user's session again, and brings the cached data up to date."""
         core = self._core
         user = core.user
-        before = _native(core.stored())
+        before = native(core.stored())
         seen_version = core.seen_version
         updated_keys = core.updated_keys
         data = self._open(key)
@@ -179,7 +150,7 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
         cache = self._users_data()
         if not cache:
             return data
-        has_conflict = _refresh(cache, before, data)
+        has_conflict = refresh(cache, before, data)
         if has_conflict:
             # This request has changed a key, and then an update of all devices may have changed it
             # too. The unsaved change is the older one, so the save must not count as having seen
@@ -339,7 +310,7 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
         # Prefer a plain function: a bound method would put each session in a reference cycle.
         is_usual = (self.get_expiry_age.__module__ == self.get_session_cookie_age.__module__
                     == SessionBase.__module__)
-        return RequestSession(store, _usual_lifetime if is_usual else self._own_lifetime,
+        return RequestSession(store, usual_lifetime if is_usual else self._own_lifetime,
                               reads_prolong=settings.SESSION_SAVE_EVERY_REQUEST,
                               take_over=take_over, context=shared() or Context())
 
@@ -379,7 +350,7 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
 
     def _own_lifetime(self, data: Data) -> Lifetime:
         if isinstance(data.get(EXPIRY), str):
-            return _usual_lifetime(data)
+            return usual_lifetime(data)
         # Use a copy of the session, since a subclass may read the data to choose the expiry age.
         probe = copy.copy(self)
         probe._session_cache = data
@@ -452,7 +423,7 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
         if data is not None:
             self._client._run(self._core.undo_login(keep=data or None))
             self._session_key = self._core.token
-            self._session_cache = _native(data)
+            self._session_cache = native(data)
 
     def _write_django_session(self, operation: Callable[[Data], Plan[None]], *,
                               revert: bool = False) -> None:
@@ -469,7 +440,7 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
             core.store.copy_impersonator(data, self._session)
         except Exception as error:
             if revert or isinstance(error, _REFUSALS):
-                self._session_cache = _native(core.stored())
+                self._session_cache = native(core.stored())
             raise
         finally:
             # Even a write that fails may have got as far as a new token or a login.
