@@ -29,7 +29,7 @@ class _Claim(enum.Enum):
 
 
 class _Discarded:
-    """Stands for a class that is gone, and whose objects the new core does not keep."""
+    """Stands for a class or function that is gone, and that the new core does not need."""
 
     def __init__(self, *_: object) -> None:
         pass
@@ -45,6 +45,7 @@ def register_old_names(request_state: type) -> None:
     _add("cloakroom._hold", Hold=_Discarded)
     _add("cloakroom._migration", Switch=_Discarded)
     _add("cloakroom._origin", Latest=_Discarded, Origin=_Discarded)
+    _add("cloakroom.django._session", _usual_lifetime=_Discarded)
     _add("cloakroom.django._visit", Visit=request_state)
     setattr(Snapshot, "prints", vars(Snapshot)["fingerprints"])
     setattr(Snapshot, "named", vars(Snapshot)["user_in_data"])
