@@ -80,7 +80,7 @@ test('advance makes a cookie due for its extension, or expire', async () => {
   }
 });
 
-test('a bearer client gets each new id once, and a request with a cookie gets none', async () => {
+test('a bearer client gets each new id once, and a browser with a cookie gets none', async () => {
   const api = cloakroom({ client: connect, namespace: 'shop', maxAge: 3600, bearer: true });
   const send = async (token, change, more) => (await new NextBrowser().route(
     async () => Response.json(await api.withSession(change) ?? null), '/',
@@ -90,7 +90,8 @@ test('a bearer client gets each new id once, and a request with a cookie gets no
   const token = first.get('session-token');
   expect(await (await send(token, (session) => session.user)).json()).toBe('ana');
   for (const cookie of ['sid=', 'sid=%', 'a=b; sid=unknown']) {
-    const response = await send('none', (session) => session.login('bob'), { cookie });
+    const response = await send('none', (session) => session.login('bob'),
+      { cookie, 'user-agent': 'Mozilla/5.0' });
     expect(response.headers.get('session-token')).toBe(null);
     expect(response.headers.get('set-cookie')).toContain('sid=');
   }
