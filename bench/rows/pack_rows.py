@@ -30,14 +30,20 @@ def send(server: Running, requests: pathlib.Path) -> float:
     return cpu_s([server]) - before
 
 
-def pack(server: Running, count: int) -> float:
-    """Makes the server compress its entries. Returns the CPU time per entry, in microseconds."""
-    before = last = cpu_s([server])
+def await_packing(server: Running) -> None:
+    """Makes the server compress its entries, and waits until it is idle."""
+    last = cpu_s([server])
     server.call("CONFIG", "SET", "pack-after", 1)
     time.sleep(3)
     while cpu_s([server]) - last > IDLE_CPU_S:
         last = cpu_s([server])
         time.sleep(1.5)
+
+
+def pack(server: Running, count: int) -> float:
+    """Returns the CPU time to compress an entry, in microseconds."""
+    before = cpu_s([server])
+    await_packing(server)
     if int(server.info("memory")["packed_entries"]) < 0.99 * count:
         raise RuntimeError("the server does not compress its entries")
     return (cpu_s([server]) - before) * 1e6 / count

@@ -41,10 +41,21 @@ class Plan:
     struck: threading.Event = dataclasses.field(default_factory=threading.Event)
 
 
+class Exchange(typing.NamedTuple):
+    words: list[bytes]
+    reply: bytes
+    is_pipelined: bool  # whether the client has sent the next command without waiting for the reply
+
+
 class Accepted(Connection):
     def __init__(self, accepted: socket.socket) -> None:
         accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket, self.buffer, self.at = accepted, b"", 0
+
+    def has_input(self) -> bool:
+        if self.at == len(self.buffer) and select.select([self.socket], [], [], 0)[0]:
+            return bool(self.socket.recv(1, socket.MSG_PEEK))
+        return self.at < len(self.buffer)
 
     def send_spoiled(self, reply: bytes, plan: Plan) -> None:
         """A late reply arrives at the worst moment: when the client expects the next one."""
@@ -77,6 +88,7 @@ class Tap(socketserver.ThreadingTCPServer):
         self.plan: Plan | None = None
         self.last: dict[bytes, list[bytes]] = {}  # the latest command of each name
         self.tokens: list[bytes] = []  # those that commands have named
+        self.exchanges: list[Exchange] | None = None  # while it is recording
         self.allows_subscribers = True
         self.unknown_option = b""  # the store refuses it, as an older version does
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
@@ -107,6 +119,8 @@ class Tap(socketserver.ThreadingTCPServer):
                 if reply is None:
                     store.send_bytes(encode(words))
                     reply = store.read_raw()
+                if self.exchanges is not None and name not in GREETINGS:
+                    self.exchanges.append(Exchange(words, reply, client.has_input()))
                 if plan:
                     plan.spared -= 1
                 if plan and plan.spared == -1:
@@ -138,6 +152,15 @@ class Tap(socketserver.ThreadingTCPServer):
             yield
         finally:
             self.allows_subscribers = True
+
+    @contextlib.contextmanager
+    def recording(self) -> Iterator[list[Exchange]]:
+        """Meanwhile the list gets each command with its reply."""
+        self.exchanges = []
+        try:
+            yield self.exchanges
+        finally:
+            self.exchanges = None
 
     @contextlib.contextmanager
     def stalled(self) -> Iterator[None]:

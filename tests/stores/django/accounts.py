@@ -15,7 +15,10 @@ from django.urls import path
 
 from cloakroom import Error
 
-IS_OURS = os.environ["STORE_MODE"] != "usual"
+ENGINES = {"cloakroom": "cloakroom.django", "usual": "django.contrib.sessions.backends.db",
+           "plain": "django.contrib.sessions.backends.cache"}
+IS_OURS = os.environ["STORE_MODE"] == "cloakroom"
+URL = f"redis://127.0.0.1:{os.environ['STORE_PORT']}"
 KEY, *PREVIOUS_KEYS = os.environ["SECRET_KEYS"].split(",")
 settings.configure(
     SECRET_KEY=KEY, SECRET_KEY_FALLBACKS=PREVIOUS_KEYS,
@@ -32,9 +35,10 @@ settings.configure(
     DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3",
                            "NAME": f"{os.environ['USERS']}/site.db"}},
     SESSION_COOKIE_AGE=1800,
-    SESSION_ENGINE="cloakroom.django" if IS_OURS else "django.contrib.sessions.backends.db",
-    CLOAKROOM={"CLIENT": f"redis://127.0.0.1:{os.environ['STORE_PORT']}",
-               "NAMESPACE": os.environ["STORE_NAMESPACE"]})
+    SESSION_ENGINE=ENGINES[os.environ["STORE_MODE"]], SESSION_CACHE_ALIAS="sessions",
+    CACHES={"default": {"BACKEND": "django.core.cache.backends.locmem.LocMemCache"},
+            "sessions": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": URL}},
+    CLOAKROOM={"CLIENT": URL, "NAMESPACE": os.environ["STORE_NAMESPACE"]})
 django.setup()
 
 from django.contrib.auth import models, views  # noqa: E402
