@@ -20,6 +20,7 @@ use Cloakroom\Native\RequestState;
 use Cloakroom\Symfony\Bags;
 use Cloakroom\Symfony\HandlerBase;
 use Cloakroom\Symfony\Tokens;
+use Symfony\Component\HttpFoundation\Session\Storage\Proxy\SessionHandlerProxy;
 
 // Every request needs these classes. Autoloading them would add a tenth to the handler's CPU time.
 // phpcs:disable PSR1.Files.SideEffects
@@ -134,8 +135,9 @@ final class SessionHandler extends HandlerBase implements
             address: $recordAddresses ? static fn (): mixed => $device()['ip'] : null,
         );
         $this->site->secret = $secret ?? '';
-        $this->site->customer = static fn (array $fields): ?string =>
-            isset($fields[Bags::METADATA]) ? Tokens::customer($fields, $firewall) : null;
+        if ($this instanceof SessionHandlerProxy) {
+            $this->site->customer = static fn (array $fields): ?string => Tokens::customer($fields, $firewall);
+        }
         if ($impersonator !== null) {
             SessionKeys::checkImpersonator($impersonator, $user);
             $this->site->impersonatorKey = $impersonator;
