@@ -165,7 +165,7 @@ Result<void> Reply::Push(size_t count) {
 }
 
 Result<void> Reply::Double(double value) {
-  const DoubleText text(value);
+  const DoubleText text(value, double_style_);
   const std::string_view digits = text.view();
   if (protocol_ == 2) return Bulk(digits);
   Put(",");

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "store/base/double_text.h"
 #include "store/base/put.h"
 #include "store/base/result.h"
 
@@ -20,14 +21,16 @@ namespace cloakroom {
 /// Once the output exceeds `bytes_max`, the reply is truncated (`is_cut`) and must not be sent.
 class Reply {
  public:
-  Reply(std::string& out, int protocol, size_t bytes_max = SIZE_MAX)
-      : out_(out), bytes_max_(bytes_max), protocol_(protocol) {}
+  Reply(std::string& out, int protocol, size_t bytes_max = SIZE_MAX,
+        DoubleStyle double_style = DoubleStyle::kShort)
+      : out_(out), bytes_max_(bytes_max), protocol_(protocol), double_style_(double_style) {}
   ~Reply() { Flush(); }
   Reply(const Reply&) = delete;
   Reply& operator=(const Reply&) = delete;
 
   [[nodiscard]] int protocol() const { return protocol_; }
   void set_protocol(int protocol) { protocol_ = protocol; }  // HELLO
+  [[nodiscard]] DoubleStyle double_style() const { return double_style_; }
 
   Result<void> Ok();                           // +OK
   Result<void> Simple(std::string_view line);  // +line
@@ -119,6 +122,7 @@ class Reply {
   size_t dropped_ = 0;
   size_t longest_cut_value_ = 0;
   int protocol_;
+  DoubleStyle double_style_;
   size_t used_ = 0;
   char text_[kTextBytes];
 };

@@ -270,7 +270,8 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
 
   Reply reply(out, client.protocol,
               client.reply.budget == SIZE_MAX ? client.reply.bytes_max
-                                              : ReplyLimit(client, *command.spec, start));
+                                              : ReplyLimit(client, *command.spec, start),
+              double_style_);
   CommandContext ctx(shard_, batch_, shard_.now(), shard_.wall_offset_ms(), client, random_,
                      server_, *this, services_, command, lookups_, first_key);
   ctx.first_token = first_token;
@@ -429,6 +430,7 @@ ScriptRunner& Executor::scripts() {
         [this](ClientState& client, Args args, const Command& command, const KeyRef& first_key,
                std::string& out) { Call(client, args, command, first_key, nullptr, out); },
         ScriptEngine::Options{.redis_version = server_.options.RedisVersion(),
+                              .double_style = double_style_,
                               .memory_bytes_max = server_.options.ScriptMemoryMax()});
   // Lua's tables and buffers double as they grow, and the allocator rounds them up.
   constexpr size_t kScriptBytesMin = size_t{256} << 10;

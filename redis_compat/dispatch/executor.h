@@ -89,6 +89,7 @@ class Executor {
   /// Reads the wall clock. A script may wait for it to advance.
   [[nodiscard]] int64_t WallUs() const { return clock_.WallUs(); }
 
+  void set_double_style(DoubleStyle style) { double_style_ = style; }
   /// The secret from which login tokens are derived. See LoginToken.
   void set_login_key(std::string key) { login_key_ = std::move(key); }
   [[nodiscard]] std::string_view login_key() const { return login_key_; }
@@ -142,6 +143,7 @@ class Executor {
   CommandMeter meter_;
   int64_t last_reading_us_ = 0;
   bool chained_ = false;
+  DoubleStyle double_style_ = DoubleStyle::kShort;  // of replies
   AckDemand acks_;
   FirstUses first_uses_;
   uint64_t read_slides_ = 0;

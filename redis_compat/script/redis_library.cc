@@ -22,7 +22,8 @@ int RaiseError(lua_State* lua, std::string_view text) {
   return lua_error(lua);
 }
 
-/// Formats a number as "%.17g" does.
+/// Formats a number as "%.17g" does, whatever the reported version. The text may name a stored
+/// member or key, so it must never change.
 std::string_view NumberText(char* text, double value) {
   if (std::abs(value) < kExactIntegerMax && value == std::trunc(value) &&
       (value != 0 || !std::signbit(value)))

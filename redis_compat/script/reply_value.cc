@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
-#include <cstdio>
 #include <cstdlib>
 #include <limits>
 #include <lua.hpp>
@@ -15,7 +14,6 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kDoubleTextMax = 32;       // enough for any number formatted with "%.17g"
 constexpr uint64_t kValuesBetween = 16384;  // limits are checked after this many values
 
 void Need(lua_State* lua, int slots) { luaL_checkstack(lua, slots, "a reply is too deep"); }
@@ -104,11 +102,7 @@ void AppendOneLine(std::string& out, std::string_view text) {
   out += "\r\n";
 }
 
-void AppendDouble(std::string& out, int protocol, double value) {
-  char text[kDoubleTextMax];
-  const int size = std::isinf(value) ? std::snprintf(text, sizeof text, value > 0 ? "inf" : "-inf")
-                                     : std::snprintf(text, sizeof text, "%.17g", value);
-  const std::string_view shown(text, static_cast<size_t>(size));
+void AppendDouble(std::string& out, int protocol, std::string_view shown) {
   if (protocol == 2) return AppendBulk(out, shown);
   out += ',';
   out += shown;
@@ -214,7 +208,7 @@ class Appender {
       out_ += '+';
       AppendOneLine(out_, LineAt(lua_, -1));
     } else if (Push("double", LUA_TNUMBER)) {
-      AppendDouble(out_, protocol_, lua_tonumber(lua_, -1));
+      AppendDouble(out_, protocol_, DoubleText(lua_tonumber(lua_, -1), state_.double_style).view());
     } else if (Push("big_number", LUA_TSTRING)) {
       AppendBigNumber();
     } else if (Push("verbatim_string", LUA_TTABLE)) {

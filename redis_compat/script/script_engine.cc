@@ -322,6 +322,7 @@ ScriptEngine::ScriptEngine(ScriptHost& host, const Options& options)
     : impl_(std::make_unique<Impl>()) {
   impl_->state.host = &host;
   impl_->state.redis_version = options.redis_version;
+  impl_->state.double_style = options.double_style;
   impl_->state.memory_bytes_max = options.memory_bytes_max;
   impl_->Open();
 }

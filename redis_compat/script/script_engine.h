@@ -9,6 +9,7 @@
 
 #include "redis_compat/script/script_host.h"
 #include "redis_compat/script/shebang.h"
+#include "store/base/double_text.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
@@ -40,7 +41,8 @@ class ScriptEngine {
 
   struct Options {
     std::string_view redis_version;  // the version for scripts; must have static lifetime
-    size_t memory_bytes_max = 0;     // Lua's memory limit; scripts that exceed it fail
+    DoubleStyle double_style = DoubleStyle::kShort;  // of a script's reply
+    size_t memory_bytes_max = 0;  // Lua's memory limit; scripts that exceed it fail
   };
   ScriptEngine(ScriptHost& host, const Options& options);
   ~ScriptEngine();

@@ -9,6 +9,7 @@
 
 #include "redis_compat/script/script_host.h"
 #include "redis_compat/script/small_blocks.h"
+#include "store/base/double_text.h"
 
 struct lua_State;
 
@@ -19,6 +20,7 @@ namespace cloakroom {
 struct ScriptState {
   ScriptHost* host = nullptr;
   std::string_view redis_version;   // the version that scripts see
+  DoubleStyle double_style{};       // of a script's reply
   int protocol = 2;                 // the RESP version of replies to the script
   size_t out_bytes_max = SIZE_MAX;  // the reply is cut off at this output size
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "redis_compat/cluster/cluster_node.h"
+#include "redis_compat/command/versions.h"
 #include "redis_compat/config/tls_settings.h"
 #include "store/base/format.h"
 #include "store/base/log.h"
@@ -46,6 +47,7 @@ ServerProcess::ServerProcess(const ServerEnv& env, const Parts& parts, Origin or
                              (parts_.cluster == nullptr ? 0 : parts_.cluster->BufferBytes());
                     }) {
   metrics_.started_ms = shard_.steady();
+  parts_.dispatcher.executor().set_double_style(DoubleStyleOf(parts_.settings.redis_version));
 }
 
 void ServerProcess::ApplyMemoryOptions() {

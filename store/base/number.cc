@@ -9,7 +9,6 @@
 #include <cstring>
 
 #include "store/base/check.h"
-#include "store/base/put.h"
 
 namespace cloakroom {
 namespace {
@@ -66,16 +65,6 @@ bool ParseLooseDouble(std::string_view text, double& out) {
   char* rest = nullptr;
   out = std::strtod(terminated.c_str(), &rest);
   return *rest == '\0' && !std::isnan(out);
-}
-
-DoubleText::DoubleText(double value) {
-  const auto integer = std::abs(value) < 1e17 ? static_cast<int64_t>(value) : 0;
-  static_assert(sizeof text_ >= kIntegerTextMax);
-  const char* const end =
-      integer != 0 && static_cast<double>(integer) == value
-          ? PutInteger(text_, integer)
-          : std::to_chars(text_, std::end(text_), value, std::chars_format::general, 17).ptr;
-  size_ = static_cast<size_t>(end - text_);
 }
 
 std::string FormatLongDouble(long double value) {

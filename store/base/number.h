@@ -22,17 +22,6 @@ namespace cloakroom {
 /// leading whitespace is allowed, a NUL ends the input, and overflow yields infinity.
 [[nodiscard]] bool ParseLooseDouble(std::string_view text, double& out);
 
-/// Formats a double like Redis 7.0 (%.17g).
-class DoubleText {
- public:
-  explicit DoubleText(double value);
-  [[nodiscard]] std::string_view view() const { return {text_, size_}; }
-
- private:
-  char text_[32];
-  size_t size_;
-};
-
 /// Formats `value` like INCRBYFLOAT and HINCRBYFLOAT: %.17Lf without trailing zeros, never "-0".
 [[nodiscard]] std::string FormatLongDouble(long double value);
 

@@ -2,7 +2,7 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
-#include "store/base/number.h"
+#include "store/base/double_text.h"
 #include "store/collections/collection.h"
 #include "store/collections/hash_value.h"
 #include "store/collections/item_sequence.h"
@@ -164,7 +164,7 @@ class RedisSortedSet final : public CountedForm {
   [[nodiscard]] std::string_view put_command() const override { return "ZADD"; }
   void ForEachString(const Element& each,
                      FunctionRef<void(std::string_view)> visit) const override {
-    visit(DoubleText(Scored::ScoreOfValue(each.value)).view());
+    visit(DoubleText(Scored::ScoreOfValue(each.value), DoubleStyle::k17Digits).view());
     visit(each.name);
   }
   [[nodiscard]] std::string_view remove_command() const override { return "ZREM"; }
@@ -185,7 +185,7 @@ class RedisSortedSet final : public CountedForm {
   void AppendCompact(std::string& out, const Entry& set, TimeMs now) const override {
     AppendListpack(out, set, now, [](const Element& each, ListpackWriter& writer) {
       writer.Add(each.name);
-      writer.Add(DoubleText(Scored::ScoreOfValue(each.value)).view());
+      writer.Add(DoubleText(Scored::ScoreOfValue(each.value), DoubleStyle::k17Digits).view());
     });
   }
 };

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "store/base/double_text.h"
 #include "store/base/number.h"
 #include "store/collections/scored.h"
 #include "store/collections/value_types.h"
@@ -13,7 +14,9 @@
 
 namespace cloakroom {
 
-inline std::string ScoreText(double score) { return std::string(DoubleText(score).view()); }
+inline std::string ScoreText(double score) {
+  return std::string(DoubleText(score, DoubleStyle::k17Digits).view());
+}
 
 /// kOfRdb leaves out the active time of a stream's consumers, which our RDB files do not store.
 enum class DumpDetail : uint8_t { kAll, kOfRdb };

@@ -231,13 +231,15 @@ Result<void> ZScan(CommandContext& ctx, Args args, Reply& reply) {
   const bool with_scores = !options.no_values;
   reply.Array((with_scores ? 2 : 1) * found.size());
   for (const Scored& each : found) {
-    // Redis stores whole-number scores in a listpack as integers, and ZSCAN prints them that way.
+    // Redis's ZSCAN shows the scores of a small set as they are stored, with whole numbers as
+    // integers. Those of a large set have 17 digits in all versions.
+    const DoubleStyle style = is_small ? reply.double_style() : DoubleStyle::k17Digits;
     const bool is_integer =
         is_small && std::abs(each.score) <= 0x1p62 && each.score == std::trunc(each.score);
     reply.Bulk(each.member);
     if (with_scores)
       is_integer ? reply.BulkInteger(static_cast<int64_t>(each.score))
-                 : reply.Bulk(DoubleText(each.score).view());
+                 : reply.Bulk(DoubleText(each.score, style).view());
   }
   return {};
 }

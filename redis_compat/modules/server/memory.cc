@@ -34,7 +34,8 @@ Result<void> MemoryUsage(CommandContext& ctx, Args args, Reply& reply) {
 /// Writes a map reply whose size is not known in advance.
 class MapWriter {
  public:
-  explicit MapWriter(Reply& reply) : reply_(reply), body_(text_, reply.protocol()) {}
+  explicit MapWriter(Reply& reply)
+      : reply_(reply), body_(text_, reply.protocol(), SIZE_MAX, reply.double_style()) {}
 
   void Bytes(std::string_view name, size_t value) {
     Name(name);

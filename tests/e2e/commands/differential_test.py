@@ -510,7 +510,8 @@ def main():
     os.environ["LC_ALL"] = "C"
     options = ("--slowlog-log-slower-than", -1, "--save", "", "--appendonly", "no")
     redis = functools.partial(servers.redis, "--hz", 500)
-    start = redis if arguments.self_check else servers.cloakroom
+    cloakroom = functools.partial(servers.cloakroom, "--redis-version", "7.0")
+    start = redis if arguments.self_check else cloakroom
     with start(*options) as ours, redis(*options) as theirs:
         seed = arguments.seed
         while seed < arguments.seed + rounds or min(coverage.values()) < arguments.times:

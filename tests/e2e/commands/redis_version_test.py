@@ -1,14 +1,24 @@
 """The reported Redis version, and the features of Redis 7.2 and 7.4 that the 7.0 model lacks."""
 
+import random
+import struct
 import time
 import typing
 import unittest
 
+import peers
 from on_disk import wait_for
 from replicas import ReplicaCase, info
 from resp import Connection
 
 CALL = "return redis.call(unpack(ARGV))"
+# Commands that reply with the score of "a", the only member of "z". Some of them remove it.
+WITH_SCORE = (
+    "ZSCORE z a", "ZMSCORE z a", "ZINCRBY z 0 a", "ZADD z INCR 0 a", "ZRANK z a WITHSCORE",
+    "ZRANGE z 0 -1 WITHSCORES", "ZREVRANGEBYSCORE z +inf -inf WITHSCORES", "ZSCAN z 0",
+    "ZRANDMEMBER z 1 WITHSCORES", "ZRANDMEMBER z -1 WITHSCORES", "ZUNION 1 z WITHSCORES",
+    "ZINTER 1 z WITHSCORES", "ZDIFF 1 z WITHSCORES", "ZPOPMIN z", "ZPOPMAX z 1", "BZPOPMIN z 0",
+    "ZMPOP 1 z MIN", "BZMPOP 0 1 z MAX")
 
 
 def pairs(reply: list[typing.Any]) -> dict[bytes, typing.Any]:
@@ -35,6 +45,37 @@ class RedisVersionTest(ReplicaCase):
             for line in (client.call("CLIENT", "INFO"), client.call("CLIENT", "LIST"),
                          denial[b"client-info"]):
                 self.assertIn(b" multi=-1 qbuf=" if options else b" multi=-1 watch=0 qbuf=", line)
+
+    def test_doubles_have_the_text_of_the_reported_version(self) -> None:
+        for options, text in ((), b"0.1"), (("--redis-version", "7.0"), b"0.10000000000000001"):
+            _, client = self.start(*options)
+            for protocol in (2, 3):
+                client.call("HELLO", protocol)
+                for command in (*map(str.split, WITH_SCORE), ("EVAL", "return {double=0.1}", 0),
+                                *(("EVAL", CALL, 0, *line.split()) for line in WITH_SCORE)):
+                    client.call("ZADD", "z", "0.1", "a")
+                    self.assertRegex(client.raw(*command), b"[\n,]%b\r\n" % text, command)
+
+    def test_lua_number_keeps_its_text_as_an_argument(self) -> None:
+        _, client = self.start()
+        client.call("EVAL", "redis.call('RPUSH', KEYS[1], 0.1, 1e17)", 1, "list")
+        self.assertEqual(client.call("LRANGE", "list", 0, -1), [b"0.10000000000000001", b"1e+17"])
+
+    @unittest.skipUnless(peers.programs(), "needs Redis 8 or Valkey 9 in CLOAKROOM_PEERS")
+    def test_doubles_read_as_in_newer_servers(self) -> None:
+        draw = random.Random(1)
+        scores = [*struct.unpack("5000d", draw.randbytes(40_000)), 2.0**62, -2.0**62, 2.0**63,
+                  *(draw.getrandbits(draw.randint(1, 70)) / 10**draw.randint(0, 25)
+                    for _ in range(5000))]
+        words = [word for pair in enumerate(scores) if pair[1] == pair[1] for word in pair[::-1]]
+        _, client = self.start()
+        for program in peers.programs():
+            theirs = self.enterContext(peers.start(program)).connect()
+            self.addCleanup(theirs.close)
+            for each in (client, theirs):
+                each.call("ZADD", "z", *map(repr, words))
+            self.assertEqual(*(each.call("ZRANGE", "z", 0, -1, "WITHSCORES")
+                               for each in (client, theirs)))
 
     def test_lua_os_library_has_only_a_read_only_clock(self) -> None:
         _, client = self.start()
