@@ -3,12 +3,16 @@
 #include <cstdio>
 #include <utility>
 
+#include "redis_compat/jobs/dump_saves.h"
 #include "redis_compat/merge_backups.h"
+#include "store/base/format.h"
 #include "store/base/log.h"
+#include "store/base/text/utf8.h"
 #include "store/env/disk_path.h"
 #include "store/persistence/clock_file.h"
 #include "store/persistence/read_state.h"
 #include "store/rdb/dump_scan.h"
+#include "store/rdb/rdb_stream.h"
 #include "store/sessions/session_space.h"
 #include "store/shard/store_clock.h"
 #include "store/snapshot/snapshot_files.h"
@@ -70,6 +74,18 @@ Result<RecordHeader> LoadReadOnly(Disk& disk, const Settings& settings, const Re
   return end.newest;
 }
 
+/// Returns the lines that warn of `streams`, each after a line break.
+std::string DescribeStreams(const DumpScan::Keys& streams, ListpackForm form) {
+  if (streams.empty()) return {};
+  std::string text = fmt::format("\nWarning: {}. This affects {}:", ListpackFormWarning(form),
+                                 Counted(streams.size(), "stream"));
+  for (const auto& [db, key] : streams) {
+    AppendPrintable(text += "\n  ", key);
+    AppendFormat(text, " (db {})", db);
+  }
+  return text;
+}
+
 Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings& settings,
                         const DataRequest& request) {
   const std::string& path = request.export_rdb;
@@ -78,11 +94,13 @@ Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings
   shard.BeginIteration();
   DumpFile file(disk, path);
   TRY_VOID(file.Open());
+  const DumpJob::Options options = DumpOptions(settings);
   DumpScan scan(shard.keys(), {.time_ms = shard.now()},
                 {.redis_version = settings.redis_version,
                  .wall_ms = shard.wall(),
                  .wall_offset_ms = shard.wall_offset_ms(),
-                 .dialect = settings.dumps_for_valkey ? RdbDialect::kValkey : RdbDialect::kRedis,
+                 .dialect = options.dialect,
+                 .listpack_form = options.listpack_form,
                  .is_export = true});
   TRY_VOID(scan.WriteAll([&file](std::string_view piece) { return file.Write(piece); }));
   TRY_VOID(file.Finish());
@@ -100,6 +118,7 @@ Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings
   if (shard.keys().AnyFieldHasDeadline(shard.now()))
     said += fmt::format("\nHash fields have deadlines, so the file needs {} (option rdb-dialect)",
                         settings.dumps_for_valkey ? "Valkey 9" : "Redis 7.4");
+  said += DescribeStreams(scan.version_dependent_streams(), options.listpack_form);
   std::puts(said.c_str());
   return {};
 }

@@ -307,6 +307,8 @@ constexpr Option kOptions[] = {
     {"rdb-dialect", "", kChoice, 0, "redis", 0, 0, "redis valkey",
      Number<&Settings::dumps_for_valkey>},
     {"rdb-save-incremental-fsync", "", kBool, kNoEffect, "yes"},
+    {"rdb-stream-form", "", kChoice, 0, "old", 0, 0, "old new",
+     Number<&Settings::dumps_new_listpacks>},
     {"rdbchecksum", "", kBool, kImmutable | kNoEffect, "yes"},
     {"rdbcompression", "", kBool, 0, "yes", 0, 0, "", Compression},
     {"redis-version", "", kChoice, kImmutable, "7.4", 0, 0, "7.0 7.4", ReportedVersion},

@@ -122,8 +122,9 @@ struct Settings {
   std::string dump_file;  // dbfilename: written by BGSAVE, and imported if `dir` is empty
   std::string redis_log;  // appendfilename: the Redis log to import if `dir` is empty
   bool import_skips_other_types = false;
-  bool dumps_for_valkey = false;  // the rdb-dialect option
-  std::string backup_dir;         // where BACKUP writes
+  bool dumps_for_valkey = false;     // the rdb-dialect option
+  bool dumps_new_listpacks = false;  // the rdb-stream-form option
+  std::string backup_dir;            // where BACKUP writes
 
   uint64_t bulk_bytes_max = 0;          // the proto-max-bulk-len option
   uint64_t query_buffer_bytes_max = 0;  // the client-query-buffer-limit option

@@ -12,7 +12,8 @@ namespace cloakroom {
 
 DumpJob::Options DumpOptions(const Settings& settings) {
   return {.redis_version = settings.redis_version,
-          .dialect = settings.dumps_for_valkey ? RdbDialect::kValkey : RdbDialect::kRedis};
+          .dialect = settings.dumps_for_valkey ? RdbDialect::kValkey : RdbDialect::kRedis,
+          .listpack_form = settings.dumps_new_listpacks ? ListpackForm::kNew : ListpackForm::kOld};
 }
 
 DumpSaves::DumpSaves(const ServerEnv& env, const Settings& settings, Shard& shard,

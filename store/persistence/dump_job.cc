@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/format.h"
+#include "store/base/log.h"
+#include "store/base/text/shown_text.h"
+#include "store/rdb/rdb_stream.h"
 #include "store/shard/store_clock.h"
 
 namespace cloakroom {
@@ -28,7 +32,8 @@ void DumpJob::Begin() {
                                                        .wall_ms = shard_.wall(),
                                                        .wall_offset_ms = shard_.wall_offset_ms(),
                                                        .zstd_level = kept.zstd_level,
-                                                       .dialect = options_.dialect});
+                                                       .dialect = options_.dialect,
+                                                       .listpack_form = options_.listpack_form});
   // A modified value may be buffered twice: as a Redis key, and in the embedded snapshot.
   waiting_bytes_max_ =
       std::max<size_t>(2 * kept.snapshot_waiting_bytes, shard_.Measure().Used() / kDumpShare);
@@ -61,8 +66,19 @@ Result<bool> DumpJob::Step() {
                 waiting, waiting_bytes_max_);
   if (scan_->pending_bytes() >= 2 * BytePieces::kPieceBytes) return false;
   scan_->Step(kDumpUnits);
-  if (scan_->scanned()) Release();
+  if (!scan_->scanned()) return true;
+  Release();
+  WarnOfStreams();
   return true;
+}
+
+void DumpJob::WarnOfStreams() const {
+  const DumpScan::Keys& streams = scan_->version_dependent_streams();
+  if (streams.empty()) return;
+  const auto& [db, key] = *streams.begin();
+  Log(LogLevel::kWarning, "{}. In the RDB file, this affects {}, such as {} (db {})",
+      ListpackFormWarning(options_.listpack_form), Counted(streams.size(), "stream"),
+      RedactedKey(key), db);
 }
 
 std::string DumpJob::Take() {

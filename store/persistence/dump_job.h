@@ -20,6 +20,7 @@ class DumpJob {
   struct Options {
     std::string_view redis_version;           // outlives the job
     RdbDialect dialect = RdbDialect::kRedis;  // see DumpScan
+    ListpackForm listpack_form = ListpackForm::kOld;
   };
 
   /// `persistence` may be null.
@@ -46,6 +47,7 @@ class DumpJob {
  private:
   void Begin();
   void Release();
+  void WarnOfStreams() const;
 
   Shard& shard_;
   const Persistence* const persistence_;

@@ -13,6 +13,7 @@
 #include "store/rdb/rdb_encode.h"
 #include "store/rdb/rdb_format.h"
 #include "store/rdb/rdb_session.h"
+#include "store/rdb/rdb_stream.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -233,7 +234,9 @@ void DumpScan::OnEntry(uint32_t db, const Entry& entry) {
   std::string& out = BeginWhole(db, type, entry.deadline());
   AppendRdbString(out, entry.key());
   AppendRdbValue(out, entry, {.now = time_, .wall_offset_ms = options_.wall_offset_ms},
-                 options_.dialect);
+                 options_.dialect, options_.listpack_form);
+  if (entry.type() == ValueType::kStream && DependsOnListpackForm(entry))
+    version_dependent_streams_.emplace(db, entry.key());
 }
 
 void DumpScan::OnLarge(const LargeEntry& entry) {
@@ -241,6 +244,7 @@ void DumpScan::OnLarge(const LargeEntry& entry) {
   if (IsRowDb(entry.db) || IsTaken(entry.db, entry.key)) return;
   Large& large = large_[entry.number];
   large.left = entry.size;
+  large.key = {entry.db, std::string(entry.key)};
   std::string& head = large.bytes.Tail();
   AppendSelect(head, entry.db);
   if (entry.type == ValueType::kString) {
@@ -253,7 +257,7 @@ void DumpScan::OnLarge(const LargeEntry& entry) {
         large.elements.emplace(entry.type, timed_, time_, options_.wall_offset_ms);
     AppendHead(head, elements.type(), entry.deadline);
     AppendRdbString(head, entry.key);
-    elements.Begin(head, *entry.entry, entry.size);
+    elements.Begin(head, *entry.entry, entry.size, options_.listpack_form);
   }
   large_bytes_ += large.bytes.size();
 }
@@ -267,6 +271,8 @@ void DumpScan::OnElement(uint64_t number, ValueType type, const Element& element
   if (snapshot_ != nullptr) snapshot_->OnElement(number, type, element);
   const auto large = large_.find(number);
   if (large == large_.end()) return;  // The value is written only to the embedded snapshot.
+  if (type == ValueType::kStream && DependsOnListpackForm(element))
+    version_dependent_streams_.insert(large->second.key);
   part_.clear();
   large->second.elements->Append(part_, element);
   AddPart(number, 1, part_, large->second.elements->TakePieces());

@@ -4,9 +4,11 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "store/base/function_ref.h"
@@ -43,6 +45,7 @@ class DumpScan final : private CaptureSink {
     int zstd_level = kZstdLevel;
     /// Matters only if hash fields have deadlines. Otherwise both Redis and Valkey read the file.
     RdbDialect dialect = RdbDialect::kRedis;
+    ListpackForm listpack_form = ListpackForm::kOld;
     /// The file is only for Redis: omit the embedded snapshot and kDumpMakerField.
     bool is_export = false;
   };
@@ -62,6 +65,9 @@ class DumpScan final : private CaptureSink {
   [[nodiscard]] Result<void> WriteAll(FunctionRef<Result<void>(std::string_view piece)> write);
   /// How many sessions were not exported as hashes, because a key in database 0 has the same name.
   [[nodiscard]] uint64_t sessions_left_out() const { return sessions_left_out_; }
+  /// The databases and keys of the streams so far for which DependsOnListpackForm holds.
+  using Keys = std::set<std::pair<uint32_t, std::string>>;
+  [[nodiscard]] const Keys& version_dependent_streams() const { return version_dependent_streams_; }
 
   /// Approximate memory use, including the output.
   [[nodiscard]] size_t MemoryBytes() const;
@@ -75,6 +81,7 @@ class DumpScan final : private CaptureSink {
     uint64_t left = 0;  // remaining string bytes or collection elements
     size_t size_bytes = 0;
     std::optional<RdbElements> elements;  // no value for a string
+    Keys::value_type key;
   };
 
   // CaptureSink
@@ -112,6 +119,7 @@ class DumpScan final : private CaptureSink {
   std::unordered_map<uint32_t, const Namespace*> namespaces_;
   PositionSet session_names_;  // database 0 keys that may clash with a session's name
   uint64_t sessions_left_out_ = 0;
+  Keys version_dependent_streams_;
 
   BytePieces out_;
   uint64_t checksum_ = 0;                      // of the bytes taken so far

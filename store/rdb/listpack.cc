@@ -15,11 +15,11 @@ constexpr uint16_t kListpackMany = 0xFFFF;
 constexpr size_t kSizeBytesMax = 5;
 constexpr size_t kEncodingBytesMax = 9;
 
-/// Returns the length of the size field that follows a listpack entry, as in Redis 7.0. Redis 8.8
-/// and Valkey 9.1 use one byte less for an entry of exactly 16383, 2097151 or 268435455 bytes.
-/// Both forms are read. No form suits all servers, and the one of Redis 7.0 is written.
-size_t SizeBytes(size_t entry_bytes) {
+/// Returns the length of the size field that follows a listpack entry. The old form takes one byte
+/// more than necessary for an entry of exactly 16383, 2097151 or 268435455 bytes.
+size_t SizeBytes(size_t entry_bytes, ListpackForm form) {
   if (entry_bytes <= 127) return 1;
+  if (form == ListpackForm::kNew) --entry_bytes;
   if (entry_bytes < 16383) return 2;
   if (entry_bytes < 2097151) return 3;
   return entry_bytes < 268435455 ? 4 : kSizeBytesMax;
@@ -27,8 +27,8 @@ size_t SizeBytes(size_t entry_bytes) {
 
 /// Writes the size in groups of seven bits, high ones first, and returns its end. All bytes except
 /// the first have the top bit set.
-inline char* PutEntrySize(char* out, size_t entry_bytes) {
-  size_t rest = SizeBytes(entry_bytes) - 1;
+inline char* PutEntrySize(char* out, size_t entry_bytes, ListpackForm form) {
+  size_t rest = SizeBytes(entry_bytes, form) - 1;
   *out++ = static_cast<char>(entry_bytes >> (7 * rest) & 127);
   while (rest-- > 0) *out++ = static_cast<char>(entry_bytes >> (7 * rest) | 128);
   return out;
@@ -68,12 +68,11 @@ bool ListpackReader::Refuse(Error error) {
     bytes = encoding_bytes + (first == 0xF0 ? LoadInt<uint32_t>(at_ + 1)
                                             : (first & 0x0FU) << 8 | static_cast<uint8_t>(left[1]));
   }
+  // Where the forms differ, the old one begins with a zero.
+  const bool is_old = bytes < left.size() && left[bytes] == 0;
+  const ListpackForm form = is_old ? ListpackForm::kOld : ListpackForm::kNew;
   char written[kSizeBytesMax];
-  std::string_view size(written, PutEntrySize(written, bytes));
-  if (size[0] == 0 && bytes < left.size() && left[bytes] != 0) {  // the form without a leading zero
-    written[1] &= 127;
-    size.remove_prefix(1);
-  }
+  const std::string_view size(written, PutEntrySize(written, bytes, form));
   // Require one extra byte, because at least the end marker must follow the entry and its size.
   if (bytes + size.size() >= left.size())
     return Refuse(Fail(Code::kInvalid, "byte {} of the listpack: expected {} bytes, {} are left",
@@ -118,7 +117,7 @@ void ListpackWriter::Clear() {
 }
 
 inline void ListpackWriter::EndEntry(const char* entry, char* end) {
-  bytes_.Wrote(PutEntrySize(end, static_cast<size_t>(end - entry)));
+  bytes_.Wrote(PutEntrySize(end, static_cast<size_t>(end - entry), form_));
   ++count_;
 }
 

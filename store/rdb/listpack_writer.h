@@ -5,13 +5,14 @@
 #include <string_view>
 
 #include "store/base/byte_buffer.h"
+#include "store/rdb/rdb_format.h"
 
 namespace cloakroom {
 
 /// Builds listpacks (see compact_form.h), one after another. Each must stay below 4 GiB.
 class ListpackWriter {
  public:
-  ListpackWriter() { Clear(); }
+  explicit ListpackWriter(ListpackForm form = ListpackForm::kOld) : form_(form) { Clear(); }
 
   /// Like Redis, stores a canonical decimal string as an integer.
   void Add(std::string_view element);
@@ -34,6 +35,7 @@ class ListpackWriter {
   void AddLongInteger(int64_t number);
   void EndEntry(const char* entry, char* end);
 
+  const ListpackForm form_;
   ByteBuffer bytes_;
   uint64_t count_ = 0;
 };

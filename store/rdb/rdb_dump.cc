@@ -37,10 +37,11 @@ tl::unexpected<Error> NoType(uint8_t number, uint16_t version) {
 
 }  // namespace
 
-void AppendDump(std::string& out, const Entry& entry, const RdbTimes& times, RdbDialect dialect) {
+void AppendDump(std::string& out, const Entry& entry, const RdbTimes& times, RdbDialect dialect,
+                ListpackForm form) {
   const size_t start = out.size();
   out.push_back(static_cast<char>(RdbTypeOf(entry, times.now, dialect)));
-  AppendRdbValue(out, entry, times, dialect);
+  AppendRdbValue(out, entry, times, dialect, form);
   AppendInt(out, HasFieldDeadlines(entry, times.now) ? RdbVersionForFieldDeadlines(dialect)
                                                      : kRdbVersionWritten);
   AppendInt(out, Crc64(0, std::string_view(out).substr(start)));

@@ -15,7 +15,8 @@ namespace cloakroom {
 /// Appends the DUMP payload of `entry`, which has neither key nor deadline. Redis 7.0 and later can
 /// restore it. A hash with field deadlines needs Redis 7.4 or Valkey 9, depending on `dialect`. The
 /// key must not have expired. O(size).
-void AppendDump(std::string& out, const Entry& entry, const RdbTimes& times, RdbDialect dialect);
+void AppendDump(std::string& out, const Entry& entry, const RdbTimes& times, RdbDialect dialect,
+                ListpackForm form = ListpackForm::kOld);
 
 /// Whether `payload` has a correct checksum or none. Its version may be of any age.
 [[nodiscard]] bool DumpIsIntact(std::string_view payload);

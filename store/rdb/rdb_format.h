@@ -23,6 +23,18 @@ namespace cloakroom {
 /// and Valkey.
 enum class RdbDialect : uint8_t { kRedis, kValkey };
 
+/// How a listpack encodes a string for which IsVersionDependent holds. Redis 8.8 and Valkey 9.1
+/// changed that without a new RDB version. A server loads the other form, and crashes on reading
+/// it.
+enum class ListpackForm : uint8_t { kOld, kNew };
+
+inline constexpr uint64_t kVersionDependentBytesMin = 16'378;
+/// Whether the two forms differ for a string of this size.
+[[nodiscard]] constexpr bool IsVersionDependent(uint64_t string_bytes) {
+  return string_bytes == kVersionDependentBytesMin || string_bytes == 2'097'146 ||
+         string_bytes == 268'435'450;
+}
+
 /// The version that we write. Redis 7.0 reads it.
 inline constexpr uint16_t kRdbVersionWritten = 10;
 /// The version that we write for Redis if hash fields have deadlines. Redis 7.4 reads it.

@@ -1,5 +1,7 @@
 #include "store/rdb/rdb_stream.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "store/base/number.h"
@@ -44,12 +46,14 @@ class RdbStreamWriter final : public ElementWriter {
  public:
   /// An RDB stream starts with its node count, so all nodes get the same number of entries. A huge
   /// stream gets one entry per node, because two could exceed the size limit of a listpack.
-  RdbStreamWriter(const StreamView& stream, TimeMs wall_offset_ms, std::string& out)
+  RdbStreamWriter(const StreamView& stream, TimeMs wall_offset_ms, ListpackForm form,
+                  std::string& out)
       : entries_(stream.size()),
         per_node_(stream.size_bytes() > StreamFields::kBytesMax
                       ? 1
                       : EntriesPerRedisNode(entries_, stream.size_bytes())),
-        groups_(stream.groups(), wall_offset_ms) {
+        groups_(stream.groups(), wall_offset_ms),
+        node_(form) {
     AppendRdbLength(out, (entries_ + per_node_ - 1) / per_node_);
   }
 
@@ -132,6 +136,14 @@ class RdbStreamWriter final : public ElementWriter {
   ListpackWriter node_;
 };
 
+bool HasVersionDependentField(const StreamFields& fields) {
+  bool found = false;
+  fields.ForEach([&found](std::string_view name, std::string_view value) {
+    found = found || IsVersionDependent(name.size()) || IsVersionDependent(value.size());
+  });
+  return found;
+}
+
 }  // namespace
 
 Result<void> ReadStreamNode(std::string_view master_id, std::string_view listpack,
@@ -166,13 +178,40 @@ Result<void> ReadStreamNode(std::string_view master_id, std::string_view listpac
 }
 
 std::unique_ptr<ElementWriter> BeginRdbStream(std::string& out, const Entry& entry,
-                                              TimeMs wall_offset_ms) {
-  return std::make_unique<RdbStreamWriter>(StreamView(&entry), wall_offset_ms, out);
+                                              TimeMs wall_offset_ms, ListpackForm form) {
+  return std::make_unique<RdbStreamWriter>(StreamView(&entry), wall_offset_ms, form, out);
 }
 
-void AppendRdbStream(std::string& out, const Entry& entry, TimeMs wall_offset_ms) {
+void AppendRdbStream(std::string& out, const Entry& entry, TimeMs wall_offset_ms,
+                     ListpackForm form) {
   const StreamView stream(&entry);
-  RdbStreamWriter(stream, wall_offset_ms, out).AppendAll(out, stream);
+  RdbStreamWriter(stream, wall_offset_ms, form, out).AppendAll(out, stream);
+}
+
+bool DependsOnListpackForm(const Element& element) {
+  return element.value.size() >= kVersionDependentBytesMin && !GroupElement::IsName(element.name) &&
+         HasVersionDependentField(StreamFields::Of(element.value));
+}
+
+bool DependsOnListpackForm(const Entry& stream) {
+  const StreamView view(&stream);
+  bool found = false;
+  view.items().ForEach(view.items().all(), false, [&](std::string_view item) {
+    const StreamFields fields = view.EntryOf(item).fields;
+    found = found ||
+            (fields.size_bytes() >= kVersionDependentBytesMin && HasVersionDependentField(fields));
+  });
+  return found;
+}
+
+std::string ListpackFormWarning(ListpackForm form) {
+  const bool is_old = form == ListpackForm::kOld;
+  return fmt::format(
+      "{} crash when they read a stream with a name or value of exactly 16378, 2097146 or "
+      "268435450 "
+      "bytes in this form. For those versions, use the option rdb-stream-form {}",
+      is_old ? "Redis 8.8, Valkey 9.1 and later" : "Versions before Redis 8.8 and Valkey 9.1",
+      is_old ? "new" : "old");
 }
 
 }  // namespace cloakroom

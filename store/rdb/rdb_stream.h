@@ -32,8 +32,19 @@ namespace cloakroom {
 
 /// Begins a value of type kRdbStream: see RedisForm::BeginElements.
 [[nodiscard]] std::unique_ptr<ElementWriter> BeginRdbStream(std::string& out, const Entry& entry,
-                                                            TimeMs wall_offset_ms);
+                                                            TimeMs wall_offset_ms,
+                                                            ListpackForm form);
 /// Appends a whole value of that type.
-void AppendRdbStream(std::string& out, const Entry& entry, TimeMs wall_offset_ms);
+void AppendRdbStream(std::string& out, const Entry& entry, TimeMs wall_offset_ms,
+                     ListpackForm form);
+
+/// Whether an element of a stream, or any of a whole stream, has a name or value whose encoding
+/// depends on the ListpackForm. Other types keep such strings out of listpacks, but a stream
+/// cannot.
+[[nodiscard]] bool DependsOnListpackForm(const Element& element);
+[[nodiscard]] bool DependsOnListpackForm(const Entry& stream);
+
+/// Says which servers cannot read such a stream in `form`, and names the option for the other form.
+[[nodiscard]] std::string ListpackFormWarning(ListpackForm form);
 
 }  // namespace cloakroom

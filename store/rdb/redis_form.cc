@@ -16,7 +16,21 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kListpackBytesMax = 1 << 20;
+/// Whether a small hash or sorted set can be a listpack that all versions read.
+bool FitsListpack(const Entry& entry) {
+  constexpr size_t kListpackBytesMax = 1 << 20;
+  if (entry.value_size() < kVersionDependentBytesMin) return true;
+  if (entry.value_size() > kListpackBytesMax) return false;
+  bool fits = true;
+  TypeOf(entry.type()).ForEach(entry, kBeforeAllDeadlines, [&fits](const Element& each) {
+    fits = fits && !IsVersionDependent(each.name.size()) && !IsVersionDependent(each.value.size());
+  });
+  return fits;
+}
+
+DoubleText ScoreTextOf(const Element& member) {
+  return {Scored::ScoreOfValue(member.value), DoubleStyle::k17Digits};
+}
 
 /// Appends a listpack as an RDB string, calling `add` to encode each element of `entry`.
 void AppendListpack(std::string& out, const Entry& entry, TimeMs now,
@@ -29,9 +43,10 @@ void AppendListpack(std::string& out, const Entry& entry, TimeMs now,
 /// A type that a dump stores as a count, followed by independent elements.
 class CountedForm : public RedisForm {
  public:
-  [[nodiscard]] std::unique_ptr<ElementWriter> BeginElements(
-      std::string& out, const Entry& /*entry*/, uint64_t count,
-      TimeMs /*wall_offset_ms*/) const final {
+  [[nodiscard]] std::unique_ptr<ElementWriter> BeginElements(std::string& out,
+                                                             const Entry& /*entry*/, uint64_t count,
+                                                             TimeMs /*wall_offset_ms*/,
+                                                             ListpackForm /*form*/) const final {
     AppendRdbLength(out, count);
     return std::make_unique<Writer>(*this);
   }
@@ -69,7 +84,7 @@ class RedisHash final : public CountedForm {
   }
 
   [[nodiscard]] std::optional<uint8_t> CompactType(const Entry& hash) const override {
-    if (!HashIsSmall(hash) || hash.value_size() > kListpackBytesMax) return std::nullopt;
+    if (!HashIsSmall(hash) || !FitsListpack(hash)) return std::nullopt;
     return kRdbHashListpack;
   }
   void AppendCompact(std::string& out, const Entry& hash, TimeMs now) const override {
@@ -147,7 +162,7 @@ class RedisList final : public CountedForm {
     items.ForEach(items.all(), false, [&](std::string_view element) {
       if (node.size_bytes() + element.size() > kNodeBytesMax && !node.empty()) end_node();
       if (element.size() <= kNodeBytesMax) return node.Add(element);
-      // Servers disagree on the encoding of some longer listpack entries: see listpack.cc.
+      // Servers disagree on the encoding of some longer listpack entries: see ListpackForm.
       AppendRdbLength(out, kRdbPlainNode);
       AppendRdbString(out, element);
       ++nodes;
@@ -164,7 +179,7 @@ class RedisSortedSet final : public CountedForm {
   [[nodiscard]] std::string_view put_command() const override { return "ZADD"; }
   void ForEachString(const Element& each,
                      FunctionRef<void(std::string_view)> visit) const override {
-    visit(DoubleText(Scored::ScoreOfValue(each.value), DoubleStyle::k17Digits).view());
+    visit(ScoreTextOf(each).view());
     visit(each.name);
   }
   [[nodiscard]] std::string_view remove_command() const override { return "ZREM"; }
@@ -178,14 +193,13 @@ class RedisSortedSet final : public CountedForm {
   }
 
   [[nodiscard]] std::optional<uint8_t> CompactType(const Entry& set) const override {
-    if (set.encoding() != Encoding::kPlain || set.value_size() > kListpackBytesMax)
-      return std::nullopt;
+    if (set.encoding() != Encoding::kPlain || !FitsListpack(set)) return std::nullopt;
     return kRdbSortedListpack;
   }
   void AppendCompact(std::string& out, const Entry& set, TimeMs now) const override {
     AppendListpack(out, set, now, [](const Element& each, ListpackWriter& writer) {
       writer.Add(each.name);
-      writer.Add(DoubleText(Scored::ScoreOfValue(each.value), DoubleStyle::k17Digits).view());
+      writer.Add(ScoreTextOf(each).view());
     });
   }
 };
@@ -208,8 +222,9 @@ class RedisStream final : public RedisForm {
   }
   [[nodiscard]] std::unique_ptr<ElementWriter> BeginElements(std::string& out, const Entry& entry,
                                                              uint64_t /*count*/,
-                                                             TimeMs wall_offset_ms) const override {
-    return BeginRdbStream(out, entry, wall_offset_ms);
+                                                             TimeMs wall_offset_ms,
+                                                             ListpackForm form) const override {
+    return BeginRdbStream(out, entry, wall_offset_ms, form);
   }
 };
 
@@ -254,9 +269,9 @@ RdbElements::RdbElements(ValueType type, std::optional<RdbDialect> timed, TimeMs
       earliest_(RdbDeadline(earliest, wall_offset_ms)),
       wall_offset_ms_(wall_offset_ms) {}
 
-void RdbElements::Begin(std::string& out, const Entry& entry, uint64_t count) {
+void RdbElements::Begin(std::string& out, const Entry& entry, uint64_t count, ListpackForm form) {
   if (type_ == kRdbRedisTimedHash) AppendInt(out, earliest_);
-  writer_ = form_.BeginElements(out, entry, count, wall_offset_ms_);
+  writer_ = form_.BeginElements(out, entry, count, wall_offset_ms_, form);
 }
 
 // Redis precedes each field with its deadline relative to the earliest one, plus 1, or with 0 if it
@@ -277,10 +292,11 @@ uint8_t RdbTypeOf(const Entry& entry, TimeMs now, RdbDialect dialect) {
   return form.CompactType(entry).value_or(form.ElementsType(std::nullopt));
 }
 
-void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times,
-                    RdbDialect dialect) {
+void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times, RdbDialect dialect,
+                    ListpackForm listpack_form) {
   if (entry.type() == ValueType::kString) return AppendRdbString(out, entry.value());
-  if (entry.type() == ValueType::kStream) return AppendRdbStream(out, entry, times.wall_offset_ms);
+  if (entry.type() == ValueType::kStream)
+    return AppendRdbStream(out, entry, times.wall_offset_ms, listpack_form);
   const RedisForm& form = RedisFormOf(entry.type());
   const bool timed = HasFieldDeadlines(entry, times.now);
   if (!timed && form.CompactType(entry)) return form.AppendCompact(out, entry, times.now);
@@ -288,7 +304,7 @@ void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times,
                        timed ? HashNextDeadline(entry, times.now) : times.now,
                        times.wall_offset_ms);
   const CollectionType& type = TypeOf(entry.type());
-  elements.Begin(out, entry, type.Size(entry, times.now));
+  elements.Begin(out, entry, type.Size(entry, times.now), listpack_form);
   type.ForEach(entry, times.now, [&](const Element& each) { elements.Append(out, each); });
 }
 

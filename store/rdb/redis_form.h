@@ -43,8 +43,11 @@ class RedisForm {
   [[nodiscard]] virtual uint8_t ElementsType(std::optional<RdbDialect> timed) const = 0;
   /// Appends the beginning of such a collection, which has `count` elements. The writer does not
   /// keep `entry`.
-  [[nodiscard]] virtual std::unique_ptr<ElementWriter> BeginElements(
-      std::string& out, const Entry& entry, uint64_t count, TimeMs wall_offset_ms) const = 0;
+  [[nodiscard]] virtual std::unique_ptr<ElementWriter> BeginElements(std::string& out,
+                                                                     const Entry& entry,
+                                                                     uint64_t count,
+                                                                     TimeMs wall_offset_ms,
+                                                                     ListpackForm form) const = 0;
 
   /// The RDB type of `entry` in a compact encoding, or no value if it is too large for one.
   [[nodiscard]] virtual std::optional<uint8_t> CompactType(const Entry& /*entry*/) const {
@@ -70,7 +73,7 @@ class RdbElements {
 
   [[nodiscard]] uint8_t type() const { return type_; }
   /// Appends the beginning of the value. The `count` elements that `entry` has now must follow.
-  void Begin(std::string& out, const Entry& entry, uint64_t count);
+  void Begin(std::string& out, const Entry& entry, uint64_t count, ListpackForm form);
   /// See ElementWriter.
   void Append(std::string& out, const Element& element);
   [[nodiscard]] std::vector<std::string> TakePieces() { return writer_->TakePieces(); }
@@ -95,7 +98,7 @@ struct RdbTimes {
 [[nodiscard]] uint8_t RdbTypeOf(const Entry& entry, TimeMs now, RdbDialect dialect);
 
 /// Appends the value of `entry`: see RdbTypeOf. O(size).
-void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times,
-                    RdbDialect dialect);
+void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times, RdbDialect dialect,
+                    ListpackForm listpack_form);
 
 }  // namespace cloakroom

@@ -12,15 +12,29 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/scratch.h"
 #include "store/base/hash.h"
+#include "store/base/log.h"
+#include "store/base/text/shown_text.h"
 #include "store/collections/element_buffer.h"
 #include "store/collections/hash_value.h"
 #include "store/collections/value_types.h"
 #include "store/operations/data/distinct.h"
 #include "store/operations/data/key.h"
 #include "store/rdb/rdb_dump.h"
+#include "store/rdb/rdb_stream.h"
 
 namespace cloakroom {
 namespace {
+
+/// Returns the configured form. Logs a warning if it matters, because the reply cannot carry one.
+ListpackForm ListpackFormFor(const CommandContext& ctx, const Entry& entry) {
+  if (entry.type() != ValueType::kStream || !DependsOnListpackForm(entry))
+    return ListpackForm::kOld;
+  const bool is_new = ctx.server.options.Get("rdb-stream-form") == "new";
+  const ListpackForm form = is_new ? ListpackForm::kNew : ListpackForm::kOld;
+  Log(LogLevel::kWarning, "{}. This affects the DUMP of {} (db {})", ListpackFormWarning(form),
+      RedactedKey(entry.key()), ctx.db());
+  return form;
+}
 
 /// DUMP key -> the serialized value, or nil if the key is missing. RESTORE accepts the payload on
 /// both Cloakroom and Redis.
@@ -34,7 +48,8 @@ Result<void> Dump(CommandContext& ctx, Args args, Reply& reply) {
   const bool is_timed = HasFieldDeadlines(*entry, ctx.now);
   AppendDump(payload, *entry, times,
              is_timed && ctx.server.options.Get("rdb-dialect") == "valkey" ? RdbDialect::kValkey
-                                                                           : RdbDialect::kRedis);
+                                                                           : RdbDialect::kRedis,
+             ListpackFormFor(ctx, *entry));
   return reply.Bulk(payload);
 }
 
