@@ -164,6 +164,7 @@ run_users() {
   need_java
   need_go
   need_requirements build/users/python tests/users/drivers/python/requirements.txt
+  need_requirements build/users/arq tests/users/queues/arq-requirements.txt
   # Debian's python3 has the packages.
   CLOAKROOM_BUILD=$PWD/build/$tested /usr/bin/python3 -B tests/users/run.py |
     tee -a "$results" || has_failed=1

@@ -28,6 +28,10 @@ class Accounts {
   /// Returns nullptr if there is no such account.
   [[nodiscard]] const AclUser* Find(std::string_view name) const;
   [[nodiscard]] const AclUser& default_user() const { return *default_; }
+  [[nodiscard]] bool IsQueueWorker(std::string_view name) const {
+    const AclUser* const user = Find(name);
+    return user != nullptr && user->is_queue_worker;
+  }
 
   /// Adds, replaces and removes accounts. A nullptr entry removes an account, but never
   /// `default`. New permissions apply to connected clients immediately. Disconnects the clients

@@ -18,6 +18,7 @@ namespace {
 constexpr size_t kUserNameBytesMax = 120;
 constexpr std::string_view kChecksPayloads = "sanitize-payload";
 constexpr std::string_view kSkipsPayloads = "skip-sanitize-payload";
+constexpr std::string_view kNoQueueWorkerRule = "no-queue-worker";
 
 Selector NewSelector(const RuleContext& context) {
   Selector selector;
@@ -70,6 +71,8 @@ Result<void> ApplyRule(std::string_view rule, const RuleContext& context, AclUse
     user.passwords = {};
   } else if (is(kChecksPayloads) || is(kSkipsPayloads)) {
     user.payload_flag = is(kChecksPayloads) ? kChecksPayloads : kSkipsPayloads;
+  } else if (is(kQueueWorkerRule) || is(kNoQueueWorkerRule)) {
+    user.is_queue_worker = is(kQueueWorkerRule);
   } else if (is("clearselectors")) {
     user.selectors.resize(1);
   } else if (is("reset")) {
@@ -85,9 +88,9 @@ Result<void> ApplyRule(std::string_view rule, const RuleContext& context, AclUse
 /// category without its prefix.
 bool ResemblesRule(std::string_view arg) {
   static const std::vector<std::string_view> kKeywords = {
-      "nopass",        "resetpass",       "allkeys",       "resetkeys",
-      "allchannels",   "resetchannels",   "allcommands",   "nocommands",
-      "allnamespaces", "resetnamespaces", "clearselectors"};
+      "nopass",        "resetpass",       "allkeys",        "resetkeys",
+      "allchannels",   "resetchannels",   "allcommands",    "nocommands",
+      "allnamespaces", "resetnamespaces", "clearselectors", kQueueWorkerRule};
   for (const std::string_view start : {"(", "@", "\u2013", "\u2014", "\u2212"})
     if (arg.starts_with(start)) return true;
   return arg == "*" || arg.ends_with(":*") || !NearestName(arg, kKeywords).empty();
@@ -114,6 +117,7 @@ std::vector<std::string_view> AclUser::Flags() const {
   std::vector<std::string_view> flags = {is_on ? "on" : "off"};
   if (needs_no_password) flags.emplace_back("nopass");
   if (!payload_flag.empty()) flags.push_back(payload_flag);
+  if (is_queue_worker) flags.push_back(kQueueWorkerRule);
   return flags;
 }
 

@@ -14,10 +14,14 @@
 
 namespace cloakroom {
 
+/// The rule that sets AclUser::is_queue_worker.
+inline constexpr std::string_view kQueueWorkerRule = "queue-worker";
+
 /// An ACL account, without its name. A new account is disabled and has no permissions.
 struct AclUser {
   bool is_on = false;
   bool needs_no_password = false;
+  bool is_queue_worker = false;  // its writes may exceed maxmemory-keys: see FitsWorkerMargin
   Passwords passwords;
   /// Redis's flag for sanitizing RESTORE payloads, or empty. Ignored: payloads are always checked.
   std::string_view payload_flag;

@@ -37,6 +37,9 @@ struct Routing {
   /// For a command on the namespace in argument 1: whether all shards must execute it, because a
   /// user's data may be in any of them. If the command writes, argument 2 is the user.
   bool (*is_scattered)(const Topology& topology, Args args) = nullptr;
+  /// For a command that asks all shards: whether argument 1 is a pattern that matches only keys of
+  /// its own slot. A script can then call the command as if that were a key.
+  bool (*is_confined)(Args args) = nullptr;
   /// Splits a command whose keys are in several slots.
   std::vector<CommandPart> (*split)(const CommandSpec& spec, Args args) = nullptr;
   /// The arguments for one shard when all shards are queried. nullptr: the client's arguments.
@@ -84,6 +87,9 @@ struct Routing {
   [[nodiscard]] constexpr bool may_scatter() const { return is_scattered != nullptr; }
   [[nodiscard]] bool IsScattered(const Topology& topology, Args args) const {
     return may_scatter() && args.size() > 1 && is_scattered(topology, args);
+  }
+  [[nodiscard]] bool IsConfined(Args args) const {
+    return is_confined != nullptr && is_confined(args);
   }
   [[nodiscard]] bool AllowsPartial(Args args) const {
     return allows_partial != nullptr && allows_partial(args);

@@ -173,6 +173,8 @@ class UserControl {
   /// Whether a client must log in before it is served.
   [[nodiscard]] virtual bool PasswordRequired() const = 0;
   [[nodiscard]] virtual Accounts& accounts() = 0;
+  /// Whether this account exists and has the rule queue-worker.
+  [[nodiscard]] virtual bool IsQueueWorker(std::string_view account) const = 0;
   /// See Accounts::Refusal.
   [[nodiscard]] virtual std::optional<Error> RightsRefusal(const ClientState& client,
                                                            const Command& command, Args args,

@@ -52,8 +52,14 @@ struct Need {
 Result<void> Reserve(Shard& shard, const CommandContext& ctx, MemoryLimit limit,
                      FunctionRef<Result<Need>(bool has_evicted)> measure) {
   size_t reserved = 0;
+  Need need;
+  const auto may_exceed = [&] {
+    return ctx.client.wait.has_effect() ||
+           (limit == MemoryLimit::kKeys &&
+            FitsWorkerMargin(ctx.server, ctx.client, shard.budgets(), need.bytes));
+  };
   for (int runs = 0; runs <= kRunsMax; ++runs) {
-    TRY(const Need need, measure(runs > 0));
+    TRY(need, measure(runs > 0));
     const Shard::Reservation outcome = shard.Reserve(
         limit, need.bytes, need.positions, limit == MemoryLimit::kAll ? need.credit : 0, reserved);
     if (outcome == Shard::Reservation::kYes) return {};
@@ -61,9 +67,9 @@ Result<void> Reserve(Shard& shard, const CommandContext& ctx, MemoryLimit limit,
       return ctx.Suspend(await::Capacity{.memory_bytes = reserved, .limit = limit});
     if (outcome == Shard::Reservation::kNo) break;
     // A batch that is committed anyway must not be older than the last eviction.
-    if (runs == kRunsMax && ctx.client.wait.has_effect()) TRY_VOID(measure(true));
+    if (runs == kRunsMax && may_exceed()) TRY_VOID(measure(true));
   }
-  if (ctx.client.wait.has_effect()) return {};
+  if (may_exceed()) return {};
   return tl::unexpected(limit == MemoryLimit::kAll ? Error{Code::kNoMemory, ""} : KeysAreFull());
 }
 
@@ -80,7 +86,7 @@ Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard, MemoryLim
   return Reserve(shard, ctx, limit, [&](bool /*has_evicted*/) -> Result<Need> {
     MemoryPlan plan(shard.keys());
     probe = ProbeQueue(ctx, &plan);
-    if (!is_for_all) return Need{plan.key_bytes(), probe.positions};
+    if (!is_for_all) return Need{plan.KeyBytes(), probe.positions};
     // The buffer of the transaction's log record doubles as it grows.
     TRY_VOID(
         ctx.executor.buffers().TakeScratch(plan.bytes() + (kBatchCopies + 2) * probe.log_bytes));
@@ -98,7 +104,7 @@ std::optional<Error> MemoryRefusal(Shard& shard, const ServerControl& server,
   const MultiQueue& queue = client.multi.queue;
   const bool runs_queue = (spec.flags & kRunsQueue) != 0;
   if (shard.budgets().keys.IsOver() && (runs_queue ? GrowsKeys(queue) : GrowsKeys(spec, args)) &&
-      !shard.FreeMemory(MemoryLimit::kKeys))
+      !shard.FreeMemory(MemoryLimit::kKeys) && !FitsWorkerMargin(server, client, shard.budgets()))
     return KeysAreFull();
   const bool grows = (spec.flags & kDenyOom) != 0 || (runs_queue && queue.AnyHas(kDenyOom)) ||
                      (client.multi.is_open && (spec.flags & kEndsQueue) == 0 &&
@@ -169,13 +175,15 @@ Result<void> CheckHardLimit(const CommandContext& ctx, Args args) {
 
 Result<void> EnsureMemory(Shard& shard, CommandContext& ctx, Args args, Reply& reply,
                           size_t start) {
-  const auto measure = [&](bool has_evicted) -> Result<Need> {
-    if (has_evicted) TRY_VOID(RunHandlerAgain(ctx, args, reply, start));
-    return Need{MemoryFor(ctx.keys, ctx.batch) * ctx.batches, ctx.batch.positions(),
-                ctx.client.usage.input_memory_bytes};
-  };
   // Keys come first, so that no session is evicted for a write that their limit refuses.
   for (const MemoryLimit limit : {MemoryLimit::kKeys, MemoryLimit::kAll}) {
+    const auto measure = [&](bool has_evicted) -> Result<Need> {
+      if (has_evicted) TRY_VOID(RunHandlerAgain(ctx, args, reply, start));
+      MemoryPlan plan(ctx.keys);
+      plan.Add(ctx.batch.bytes(), ctx.batch.positions());
+      const size_t bytes = limit == MemoryLimit::kKeys ? plan.KeyBytes() : plan.bytes();
+      return Need{bytes * ctx.batches, ctx.batch.positions(), ctx.client.usage.input_memory_bytes};
+    };
     MemoryBudget& budget = shard.budgets().Of(limit);
     const auto fits = [&] { return budget.Fits(ctx.batch.reach() * ctx.batches); };
     if (!budget.limited() || ctx.batch.empty() || fits()) continue;

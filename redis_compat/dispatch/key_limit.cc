@@ -1,8 +1,9 @@
 #include "redis_compat/dispatch/key_limit.h"
-#include "store/keyspace/store_keys.h"
 
 #include <algorithm>
 #include <string_view>
+
+#include "store/keyspace/store_keys.h"
 
 namespace cloakroom {
 namespace {
@@ -39,13 +40,17 @@ Error KeysAreFull() {
       "command not allowed when used memory > 'maxmemory'. Keys have reached 'maxmemory-keys'."};
 }
 
-// The margin is generous, because a queue that keeps its finished jobs grows while it drains.
+bool FitsWorkerMargin(const ServerControl& server, const ClientState& client,
+                      const MemoryBudgets& budgets, size_t bytes) {
+  if (!server.users.IsQueueWorker(client.auth.user)) return false;
+  const uint64_t limit = budgets.keys.limit();
+  return budgets.keys.Counted() + bytes <= limit + budgets.KeyMargin().value_or(limit);
+}
+
 bool ScriptGrowth::Stops(const Script& script, const MemoryBudgets& budgets) {
-  constexpr uint64_t kMarginPart = 4;
   if (added_bytes_ == 0) return false;
   added_bytes_ = budgets.keys.limited() ? std::min(added_bytes_, budgets.keys.Excess()) : 0;
-  if (!script.grows_keys || budgets.all.limit() <= budgets.keys.limit()) return false;
-  return added_bytes_ > (budgets.all.limit() - budgets.keys.limit()) / kMarginPart;
+  return script.grows_keys && added_bytes_ > budgets.KeyMargin().value_or(UINT64_MAX);
 }
 
 void ScriptGrowth::Record(const Script& script, size_t before_bytes, size_t after_bytes) {

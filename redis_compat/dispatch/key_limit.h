@@ -5,6 +5,7 @@
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/multi_queue.h"
 #include "redis_compat/command/registry.h"
+#include "redis_compat/command/server_control.h"
 #include "redis_compat/script/script_engine.h"
 #include "store/base/result.h"
 #include "store/table/memory_budget.h"
@@ -16,6 +17,12 @@ namespace cloakroom {
 [[nodiscard]] bool GrowsKeys(const CommandSpec& spec, Args args);
 /// Whether it applies to any queued command. Linear in the size of the queue.
 [[nodiscard]] bool GrowsKeys(const MultiQueue& queue);
+
+/// Whether the client may add `bytes` to the keys although their limit refuses that. Its account
+/// must have the rule queue-worker, and the keys must stay within MemoryBudgets::KeyMargin, or
+/// within twice their limit if there is no such margin. `budgets` must be freshly measured.
+[[nodiscard]] bool FitsWorkerMargin(const ServerControl& server, const ClientState& client,
+                                    const MemoryBudgets& budgets, size_t bytes = 0);
 
 /// The error for a write above maxmemory-keys. It begins like Redis's, which libraries recognize.
 [[nodiscard]] Error KeysAreFull();

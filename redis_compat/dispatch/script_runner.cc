@@ -172,6 +172,8 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
     return tl::unexpected(*std::move(refusal));
   if (key_growth_.Stops(call.script, parts_.shard.budgets())) return tl::unexpected(KeysAreFull());
   allows_oom_ = says.Has(Shebang::kAllowOom);
+  refuses_keys_ = lacks_key_memory_ && !allows_oom_ &&
+                  !FitsWorkerMargin(parts_.server, caller, parts_.shard.budgets());
   reads_only_ = call.reads_only || says.Has(Shebang::kNoWrites);
   revoked_users_.clear();
   writes_ = record_open_ = killed_ = calls_ = calls_secret_command_ = failed_ = false;
@@ -282,7 +284,7 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t args_bytes, con
   // Once a script has written, transient conditions such as low memory must not abort it.
   if (!writes_) {
     if (std::optional<Error> refusal = parts_.gate.Refusal(client_, args, command)) return refusal;
-    if (lacks_key_memory_ && !allows_oom_ && GrowsKeys(*command->spec, args)) return KeysAreFull();
+    if (refuses_keys_ && GrowsKeys(*command->spec, args)) return KeysAreFull();
     if (lacks_memory_ && !allows_oom_ && (flags & kDenyOom) != 0) {
       parts_.audit.RecordNoMemory(*caller_, *command->spec, args);
       return Error{Code::kNoMemory, ""};
@@ -302,7 +304,8 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
   const bool is_scattered = has_many && spec.routing.may_scatter() &&
                             spec.routing.IsScattered(*parts_.server.cluster->topology(), args) &&
                             !InjectBug(Bug::kScriptLeavesShardOut);
-  if ((spec.routing.asks_all() || spec.routing.has_cursor() || is_scattered) &&
+  const bool is_confined = !caller_->origin.cluster_aware && spec.routing.IsConfined(args);
+  if ((spec.routing.asks_all() || spec.routing.has_cursor() || is_scattered) && !is_confined &&
       (spec.flags & kPubsub) == 0 &&
       !(caller_->origin.cluster_aware && (spec.flags & kReadonly) != 0 && !UsesNamespace(spec))) {
     if (has_many)
@@ -318,7 +321,8 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
   if (crosses_slots_) slot_.reset();
   const bool has_plain_keys = (spec.flags & kSessionKeys) == 0;
   key_args_.clear();
-  if (spec.keys.first == 1 && has_plain_keys && !ShardForecast::Concerns(spec)) [[likely]]
+  if ((spec.keys.first == 1 && has_plain_keys && !ShardForecast::Concerns(spec)) || is_confined)
+      [[likely]]
     key_args_.push_back(1);
   else if (!FindKeys(spec, args, key_args_))
     return std::nullopt;

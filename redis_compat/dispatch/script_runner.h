@@ -142,6 +142,7 @@ class ScriptRunner final : private ScriptHost {
   bool allows_oom_ = false;
   bool lacks_memory_ = false;      // as of FreeMemory
   bool lacks_key_memory_ = false;  // likewise
+  bool refuses_keys_ = false;      // maxmemory-keys applies to the script's first write
   bool writes_ = false;            // the script has called a command that may write
   bool record_open_ = false;
   RevokedUsers revoked_users_;

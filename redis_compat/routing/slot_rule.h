@@ -59,6 +59,13 @@ struct KeyPlace {
 ///   first_key  the first key with its position if already known, otherwise empty
 [[nodiscard]] KeyPlace PlaceOf(const CommandSpec& spec, Args args, const KeyRef& first_key);
 
+/// Whether all keys that begin with `prefix` are in its slot, because it has a whole hash tag.
+[[nodiscard]] inline bool FixesSlot(std::string_view prefix) {
+  const size_t open = prefix.find('{');
+  const size_t close = prefix.find('}', open);
+  return close != std::string_view::npos && close > open + 1;
+}
+
 /// The slot at which a scan continues. 0 if the cursor is invalid.
 [[nodiscard]] uint32_t SlotOfCursor(std::string_view cursor);
 

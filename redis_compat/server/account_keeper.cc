@@ -50,12 +50,14 @@ Result<void> CheckUsersFit(const Topology& topology, const std::vector<SettingCh
       after, kUsersBytesMax);
 }
 
-/// Checks that all nodes know the commands and categories that `rules` name. An older node would
-/// lock the account out.
+/// Checks that all nodes know `rules`, and the commands and categories that they name. An older
+/// node would lock the account out.
 Result<void> CheckNodesKnowRules(const Topology& topology, const Registry& registry,
                                  std::string_view rules) {
   Result<void> known;
   ForEachName(rules, [&](std::string_view rule) {
+    if (known && rule == kQueueWorkerRule)
+      known = CheckSupport(&topology, Feature::kQueueWorkers, "the rule queue-worker needs");
     const size_t name = rule.find_first_not_of("(+-@");
     if (!known || name == rule.npos || rule.find_first_of("+-") > name) return;
     rule = rule.substr(name, rule.find_first_of("|)") - name);
@@ -320,8 +322,13 @@ void AccountKeeper::Offer(const Topology& topology) {
   for (const auto& [name, user] : accounts_.users()) {
     const bool is_own = name == kDefaultUser && !IsShared(name) && user->is_on &&
                         (user->AllowsEverything() || user->needs_no_password);
-    if (!is_own && !topology.settings.contains(SettingOfUser(name)))
+    if (is_own || topology.settings.contains(SettingOfUser(name))) continue;
+    const Result<void> known = CheckNodesKnowRules(topology, dispatcher_.registry(), user->Rules());
+    if (known)
       settings.push_back({SettingOfUser(name), std::nullopt, user->Rules()});
+    else if (held_back_.insert(name).second)
+      Log(LogLevel::kWarning, "The account {} in this node's files is not shared yet, because {}",
+          name, known.error().message);
   }
   offered_ms_ = now;
   if (settings.empty()) return;

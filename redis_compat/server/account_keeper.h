@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -53,6 +54,9 @@ class AccountKeeper final : public UserControl {
     return !accounts_.default_user().IsOpen();
   }
   [[nodiscard]] Accounts& accounts() override { return accounts_; }
+  [[nodiscard]] bool IsQueueWorker(std::string_view account) const override {
+    return accounts_.IsQueueWorker(account);
+  }
   [[nodiscard]] std::optional<Error> RightsRefusal(const ClientState& client,
                                                    const Command& command, Args args,
                                                    CheckedAt at) override {
@@ -95,6 +99,7 @@ class AccountKeeper final : public UserControl {
   ClusterControl* cluster_ = nullptr;
   AclUsers first_users_;  // the accounts from local files, kept until WarnOfOverrides
   Rules shared_;
+  std::set<std::string> held_back_;   // local accounts that were logged as too new for some node
   ClusterId shared_by_ = kNoCluster;  // the cluster that `shared_` came from
   uint64_t shared_version_ = 0;
   bool has_joined_ = false;  // this process has seen a topology

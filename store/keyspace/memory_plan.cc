@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "store/base/check.h"
+#include "store/base/coding.h"
 #include "store/collections/compact.h"
 #include "store/collections/element_table.h"
 #include "store/collections/hash_value.h"
@@ -186,8 +187,10 @@ void MemoryPlan::AddMove(const Op& op, const KeyRef& key, const KeyRef& key2) {
 
 /// Returns the additional memory that `at` needs for the elements of `op`. `entry` is the key's
 /// current entry if that is a collection of `type`, and nullptr otherwise.
+///   overhead_bytes  receives what the elements take in a large collection besides their payload
 size_t MemoryPlan::MemoryForElements(const Op& op, const KeyRef& key, ValueType type,
-                                     const Entry* entry, Planned& at) const {
+                                     const Entry* entry, Planned& at,
+                                     size_t& overhead_bytes) const {
   const size_t bytes = op.payload.size();
   const size_t old =
       SubtractSaturated(at.holds, Entry::BlockBytes(key.bytes.size(), 0) + kIndexBytes);
@@ -197,7 +200,8 @@ size_t MemoryPlan::MemoryForElements(const Op& op, const KeyRef& key, ValueType 
       .is_unchanged = entry != nullptr && at.holds == Held(*entry)};
   const CollectionType::MemoryNeed need =
       TypeOf(type).MemoryFor(op, entry, before, keys_.compact_limits());
-  const size_t as_table = bytes + op.count * need.element_bytes;
+  overhead_bytes = op.count * need.element_bytes;
+  const size_t as_table = bytes + overhead_bytes;
   if (at.is_table) return SubtractSaturated(as_table, need.known_bytes);
   at.members += op.count;
   if (need.may_outgrow) {
@@ -224,8 +228,44 @@ void MemoryPlan::AddElements(const Op& op, const KeyRef& key, ValueType type) {
   if (at.holds == 0) entry = nullptr;
   Expand(at);
   if (entry != nullptr) entry = &keys_.Plain(*entry);
-  const size_t holds = at.holds + MemoryForElements(op, key, type, entry, at);
+  const size_t before = bytes_;
+  size_t overhead_bytes = 0;
+  const size_t holds = at.holds + MemoryForElements(op, key, type, entry, at, overhead_bytes);
   Claim(at, holds, holds);
+  const auto found = replacements_.find(IdOf(op.db, key));
+  if (found == replacements_.end()) return;
+  Replacement& replacement = found->second;
+  replacement.keeps_type &= type == replacement.old->type();
+  replacement.elements += op.count;
+  replacement.payload_bytes += op.payload.size();
+  replacement.overhead_bytes += overhead_bytes;
+  replacement.counted_bytes += bytes_ - before;
+}
+
+// The bound on the overhead of small elements is several times their memory. Comparing it with the
+// old value's memory would make an unchanged value seem to grow, so the two values' elements are
+// compared instead. That takes time only if the old value is smaller than the bound.
+size_t MemoryPlan::Replacement::Growth() const {
+  const size_t bound = SubtractSaturated(kTableBytes + payload_bytes + overhead_bytes, Held(*old));
+  if (bound == 0 || elements == 0 || !keeps_type) return bound;
+  size_t old_elements = 0;
+  size_t old_bytes = 0;
+  TypeOf(old->type()).ForEach(*old, kBeforeAllDeadlines, [&](const Element& each) {
+    ++old_elements;
+    for (const size_t size : {each.name.size(), each.value.size()})
+      old_bytes += size == 0 ? 0 : VarintBytes(size) + size;
+  });
+  return std::min(bound,
+                  SubtractSaturated(payload_bytes, old_bytes) +
+                      SubtractSaturated(elements, old_elements) * (overhead_bytes / elements));
+}
+
+size_t MemoryPlan::KeyBytes() const {
+  size_t bytes = bytes_ - session_bytes_;
+  for (const auto& [id, replacement] : replacements_)
+    if (replacement.counted_bytes > 0)
+      bytes -= SubtractSaturated(replacement.counted_bytes, replacement.Growth());
+  return bytes;
 }
 
 /// Plans a deletion as if the key kept its current entry, because a value stored after a deletion
@@ -236,6 +276,9 @@ void MemoryPlan::AddDelete(const Op& op, const KeyRef& key) {
   const size_t reserved = at.reserved;
   at = Now(entry);
   at.reserved = reserved;
+  // Without its reserve, the value has been renamed and lives on.
+  if (at.is_table && entry->type() != ValueType::kString && reserved >= at.holds)
+    replacements_.try_emplace(IdOf(op.db, key), Replacement{.old = entry});
 }
 
 size_t MemoryPlan::Unite(uint32_t db, const KeyRef& target, std::span<const KeyRef> sources) {

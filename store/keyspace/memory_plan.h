@@ -32,8 +32,9 @@ class MemoryPlan {
     return Find(db, key) != nullptr;
   }
   [[nodiscard]] size_t bytes() const { return bytes_; }
-  /// The part of bytes() that is not for sessions.
-  [[nodiscard]] size_t key_bytes() const { return bytes_ - session_bytes_; }
+  /// The part of bytes() that is not for sessions. A large collection that is deleted and stored
+  /// again counts only with its expected growth, so this is not a strict upper bound.
+  [[nodiscard]] size_t KeyBytes() const;
 
  private:
   /// A key as it will be after the batches that were added.
@@ -46,6 +47,18 @@ class MemoryPlan {
     bool is_table = false;  // a large collection
     bool armed = false;
     bool timed = false;  // a hash with a field deadline
+  };
+
+  /// A large collection that was deleted, and the elements that were stored at its key afterwards.
+  struct Replacement {
+    const Entry* old = nullptr;
+    bool keeps_type = true;
+    size_t elements = 0;
+    size_t payload_bytes = 0;
+    size_t overhead_bytes = 0;  // at most, for all elements
+    size_t counted_bytes = 0;   // their part of bytes()
+
+    [[nodiscard]] size_t Growth() const;
   };
 
   [[nodiscard]] static uint64_t IdOf(uint32_t db, const KeyRef& key);
@@ -66,7 +79,8 @@ class MemoryPlan {
   void AddDelete(const Op& op, const KeyRef& key);
   void AddElements(const Op& op, const KeyRef& key, ValueType type);
   [[nodiscard]] size_t MemoryForElements(const Op& op, const KeyRef& key, ValueType type,
-                                         const Entry* entry, Planned& at) const;
+                                         const Entry* entry, Planned& at,
+                                         size_t& overhead_bytes) const;
 
   const Keyspace& keys_;
   size_t bytes_ = 0;
@@ -75,6 +89,7 @@ class MemoryPlan {
   std::optional<uint64_t> first_id_;
   Planned first_;
   std::unordered_map<uint64_t, Planned> others_;
+  std::unordered_map<uint64_t, Replacement> replacements_;
 };
 
 /// How much more memory `keys` will hold once `batch` is applied. An upper bound, except for a few

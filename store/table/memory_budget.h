@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 namespace cloakroom {
 
@@ -108,6 +109,13 @@ struct MemoryBudgets {
     return limit == MemoryLimit::kAll ? all : keys;
   }
   [[nodiscard]] bool limited() const { return (all.limit() | keys.limit()) != 0; }
+  /// How far the writes that drain a queue may take keys above their limit: a quarter of the memory
+  /// that this limit leaves. It is generous, because a queue that keeps its finished jobs grows
+  /// while it drains. No value if the limit for keys reserves nothing.
+  [[nodiscard]] std::optional<uint64_t> KeyMargin() const {
+    if (all.limit() <= keys.limit()) return std::nullopt;
+    return (all.limit() - keys.limit()) / 4;
+  }
   void Measured(const MemoryUse& use) {
     all.Measured(use);
     keys.Measured({.used = use.keys});

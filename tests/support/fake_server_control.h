@@ -143,6 +143,9 @@ class FakeServerControl final : public OptionControl,
   void ResetStats() override { ++stats_resets; }
   [[nodiscard]] bool PasswordRequired() const override { return !users.default_user().IsOpen(); }
   [[nodiscard]] Accounts& accounts() override { return users; }
+  [[nodiscard]] bool IsQueueWorker(std::string_view account) const override {
+    return users.IsQueueWorker(account);
+  }
   [[nodiscard]] std::optional<Error> RightsRefusal(const ClientState& client,
                                                    const Command& command, Args args,
                                                    CheckedAt at) override {

@@ -94,7 +94,8 @@ class Run:
                         (folder / path / file).write_text("{}")
             for path in ("client/python/tests/current/requirements.txt", "build/python/.installed",
                          "tests/users/drivers/python/requirements.txt",
-                         "build/users/python/.installed"):
+                         "build/users/python/.installed", "build/users/arq/.installed",
+                         "tests/users/queues/arq-requirements.txt"):
                 (folder / path).parent.mkdir(parents=True, exist_ok=True)
                 (folder / path).touch()
             (folder / "tests/users/run.py").write_text("print('The users ran')")

@@ -1,10 +1,13 @@
-"""BullMQ, rq, Celery, Symfony Messenger, taskiq, Watermill and Socket.IO's streams adapter, with
-the settings of docs/queues.md.
+"""BullMQ, rq, Celery, arq, Dramatiq, Symfony Messenger, taskiq, Watermill and Socket.IO's streams
+adapter, with the settings of docs/queues.md.
 
 Each queue has a program that runs as a worker or as a client. The client reads calls as
 JSON lists. ["add", number, gate] returns the id of a job that squares the number, and
 ["result", id] waits for its result. A job with a gate first connects to that port, and waits there
-until the test closes the connection."""
+until the test closes the connection.
+
+The programs of AccountTests answer a failed call with {"error": text}. They log in as
+QUEUE_ACCOUNT, and with QUEUE_IMPATIENT they soon take over the jobs of a dead worker."""
 
 import contextlib
 import json
@@ -19,10 +22,12 @@ import tempfile
 from clusters import ShardsCase, nodes_of, shard_of
 from libraries import BUILT, SOURCES
 from on_disk import wait_for
+from replicas import info
 from resp import Connection
 from users import HERE, UserCase, server_under_test
 
 PYTHON = (BUILT / "python/bin/python", "-B")
+GUIDE = pathlib.Path(HERE, "../../docs/queues.md").read_text()
 
 
 class QueueCase(ShardsCase):
@@ -61,15 +66,27 @@ class QueueCase(ShardsCase):
 
 
 class JobTests:
-    PREFIX, MORE_RIGHTS = "{jobs}", ()
+    PREFIX, LIBRARY = "{jobs}", ""
 
-    def start_queue(self, port):
+    def rules_of(self, account):
+        """Returns the guide's rules for the account, with those of the library's row."""
+        rules = re.search(rf"ACL SETUSER {account} on >PASSWORD (.*)", GUIDE)[1]
+        more = re.search(rf"^\| {self.LIBRARY} \|[^|]*\| `([~&][^`]*)` \|$", GUIDE, re.M)
+        return [*rules.replace("{jobs}", self.PREFIX).split(), *(more[1].split() if more else ())]
+
+    def start_worker(self, port, *environment):
+        """Returns a function that kills the worker."""
         self.log = self.enterContext(tempfile.NamedTemporaryFile("r"))
         with open(self.log.name, "a") as log:
-            self.worker = subprocess.Popen([*self.PROGRAM, str(port), "worker"], stdout=log,
-                                           stderr=log, start_new_session=True)
-        self.addCleanup(self.worker.wait)
-        self.addCleanup(os.killpg, self.worker.pid, signal.SIGKILL)
+            worker = subprocess.Popen(["env", *environment, *self.PROGRAM, str(port), "worker"],
+                                      stdout=log, stderr=log, start_new_session=True)
+        stack = self.enterContext(contextlib.ExitStack())
+        stack.callback(worker.wait)
+        stack.callback(os.killpg, worker.pid, signal.SIGKILL)
+        return stack.close
+
+    def start_queue(self, port):
+        self.start_worker(port)
         self.start_client(*self.PROGRAM, port, "client")
 
     def add_jobs(self):
@@ -84,17 +101,15 @@ class JobTests:
 
     def assert_done(self, jobs):
         try:
-            results = [self.call("result", job) for job in jobs]
+            for number, job in enumerate(jobs):
+                self.assertEqual(self.call("result", job), number * number)
         except (TimeoutError, AssertionError) as error:
             self.fail(f"{error}. The worker's log:\n{self.log.read()}")
-        self.assertEqual(results, [number * number for number in range(10)])
 
     def test_jobs_return_their_results_on_one_server_with_the_account_of_the_manual(self):
         server = self.enterContext(server_under_test())
-        page = pathlib.Path(HERE, "../../docs/queues.md").read_text()
-        rules = re.search(r"ACL SETUSER jobs on >PASSWORD (.*)", page)[1]
         self.connect(server).call("ACL", "SETUSER", "default", "reset", "on", "nopass",
-                                  *rules.replace("{jobs}", self.PREFIX).split(), *self.MORE_RIGHTS)
+                                  *self.rules_of("jobs"))
         self.start_queue(server.port)
         self.assert_done(self.add_jobs())
         self.assertNotRegex(self.log.read(), "Error|ERROR|NOPERM")
@@ -111,20 +126,82 @@ class JobTests:
         self.assert_done(self.add_jobs())
 
 
-class BullMq(JobTests, QueueCase):
+class AccountTests(JobTests):
+    REPEATS_LOST_JOB = True
+
+    def start_with_accounts(self, *environment):
+        """Starts a cluster and a producer. Returns the port of a node that must forward."""
+        self.start_cluster(self.SHARDS, "jobs", self.SETTINGS)
+        for account in ("jobs", "jobs-worker"):
+            self.primary.call("ACL", "SETUSER", account, "on", ">secret", *self.rules_of(account))
+        wait_for(lambda: all(node.call("ACL", "GETUSER", "jobs-worker") for node in self.nodes))
+        self.start_client("env", "QUEUE_ACCOUNT=jobs", *environment, *self.PROGRAM,
+                          self.replica.port, "client")
+        return self.replica.port
+
+    def assert_nothing_denied(self):
+        denied = {entry[entry.index(b"object") + 1]
+                  for node in self.nodes for entry in node.call("ACL", "LOG")}
+        self.assertLessEqual(denied, {b"client|list"})  # rq asks, and does without
+        self.assertNotRegex(self.log.read(), "NOPERM|OOM|CROSSSLOT|Traceback")
+
+    def test_worker_starts_and_drains_a_full_queue_while_producers_are_refused(self):
+        port = self.start_with_accounts()
+        jobs = self.add_jobs()
+        limit = int(info(self.connect(self.primary), "memory")["used_memory_keys"]) // 2
+        for node in self.nodes:
+            node.call("CONFIG", "SET", "maxmemory", "64mb", "maxmemory-keys", limit)
+        self.assertIn("error", self.call("add", 0, 0))
+        self.assertIn("errorstat_OOM", info(self.connect(self.primary), "errorstats"))
+        self.start_worker(port, "QUEUE_ACCOUNT=jobs-worker")
+        self.assert_done(jobs)
+        self.assert_nothing_denied()
+
+    def test_accounts_suffice_after_a_worker_was_killed(self):
+        port = self.start_with_accounts("QUEUE_IMPATIENT=1")
+        environment = ("QUEUE_ACCOUNT=jobs-worker", "QUEUE_IMPATIENT=1")
+        kill = self.start_worker(port, *environment)
+        lost, _ = self.start_job(7)
+        kill()
+        self.start_worker(port, *environment)
+        self.assert_done(self.add_jobs())
+        if self.REPEATS_LOST_JOB:
+            self.assertEqual(self.call("result", lost), 49)
+        self.assert_done(self.add_jobs())
+        self.assert_nothing_denied()
+
+
+class BullMq(AccountTests, QueueCase):
     PROGRAM = ("node", f"{HERE}/queues/bullmq.js")
     SHARDS, SETTINGS = 2, ["--uncertain close"]
 
+    def test_listing_the_workers_needs_client_list(self):
+        self.start_worker(self.start_with_accounts(), "QUEUE_ACCOUNT=jobs-worker")
+        self.assertIn("NOPERM", self.call("workers")["error"])
+        self.replica.call("ACL", "SETUSER", "jobs", "+client|list")
+        wait_for(lambda: self.call("workers") == 1)
 
-class Rq(JobTests, QueueCase):
+
+class Rq(AccountTests, QueueCase):
     PROGRAM = (*PYTHON, f"{HERE}/queues/rq_app.py")
-    PREFIX = "rq:"
+    PREFIX, REPEATS_LOST_JOB = "rq:", False
     SHARDS, SETTINGS = 1, ["--uncertain close"]
 
 
-class Celery(JobTests, QueueCase):
+class Arq(AccountTests, QueueCase):
+    PROGRAM = (BUILT / "arq/bin/python", "-B", f"{HERE}/queues/arq_app.py")
+    PREFIX = "arq:"
+    SHARDS, SETTINGS = 1, ["--uncertain close"]
+
+
+class Dramatiq(AccountTests, QueueCase):
+    PROGRAM = (*PYTHON, f"{HERE}/queues/dramatiq_app.py")
+    SHARDS, SETTINGS = 2, ["--uncertain close"]
+
+
+class Celery(AccountTests, QueueCase):
     PROGRAM = (*PYTHON, f"{HERE}/queues/celery_app.py")
-    MORE_RIGHTS = ("&{jobs}/0.celery.pidbox", "&{jobs}/0.celeryev/worker.*")
+    LIBRARY = "Celery"
     SHARDS, SETTINGS = 2, ["--uncertain close", "--multi split"]
 
 
@@ -134,9 +211,9 @@ class SymfonyMessenger(JobTests, QueueCase):
     SHARDS, SETTINGS = 2, []
 
 
-class Taskiq(JobTests, QueueCase):
+class Taskiq(AccountTests, QueueCase):
     PROGRAM = (*PYTHON, f"{HERE}/queues/taskiq_app.py")
-    MORE_RIGHTS = ("~autoclaim:*:{jobs}*",)
+    LIBRARY = "taskiq"
     SHARDS, SETTINGS = 2, ["--uncertain close"]
 
     def test_result_is_saved_if_all_connections_close_during_its_write(self):

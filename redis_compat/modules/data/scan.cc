@@ -78,6 +78,10 @@ Result<void> Scan(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
+constexpr Routing kKeysRouting{
+    .scope = Routing::Scope::kAllShards, .is_confined = [](Args args) {
+      return FixesSlot(args[1].substr(0, args[1].find_first_of("*?[\\")));
+    }};
 constexpr Routing kScanRouting{.scope = Routing::Scope::kCursor, .locate = [](Args args) {
                                  return std::optional(args.size() > 1 ? SlotOfCursor(args[1]) : 0);
                                }};
@@ -87,7 +91,7 @@ constexpr Routing kScanRouting{.scope = Routing::Scope::kCursor, .locate = [](Ar
 constexpr CommandSpec kScan[] = {
     {"keys", 2, kReadonly | kExemptAsListing, kNoKeys, "keyspace dangerous", "generic", "1.0.0",
      "Lists all keys that match a pattern", "pattern", Keys,
-     "request_policy:all_shards nondeterministic_output_order", kToAllShards},
+     "request_policy:all_shards nondeterministic_output_order", kKeysRouting},
     {"scan", -2, kReadonly | kExemptAsListing, kNoKeys, "keyspace", "generic", "2.8.0",
      "Incrementally returns the keys", "cursor [MATCH pattern] [COUNT count] [TYPE type]", Scan,
      "nondeterministic_output request_policy:special", kScanRouting},

@@ -11,6 +11,7 @@
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/scratch.h"
+#include "redis_compat/routing/slot_rule.h"
 #include "store/base/hash.h"
 #include "store/collections/element_buffer.h"
 #include "store/collections/hash_value.h"
@@ -39,9 +40,7 @@ struct SortOptions {
 /// Whether every key that the wildcard `pattern` can produce hashes to the same slot as `key`.
 bool StaysInSlot(std::string_view pattern, std::string_view key) {
   const std::string_view fixed = pattern.substr(0, pattern.find('*'));
-  const size_t open = fixed.find('{');
-  const size_t close = fixed.find('}', open);
-  return close != std::string_view::npos && close > open + 1 && SlotOf(fixed) == SlotOf(key);
+  return FixesSlot(fixed) && SlotOf(fixed) == SlotOf(key);
 }
 
 /// Checks that the client may read the keys of the pattern at argument `i`, and that this shard has

@@ -188,11 +188,10 @@ Result<StreamId> ParseGroupReadId(std::string_view arg) {
 /// keys, so that workers can drain a queue, but may take only a part of the sessions' memory.
 bool HasTooManyPending(const CommandContext& ctx, const StreamGroup& group) {
   constexpr size_t kPendingAlwaysAllowed = 1000;
-  constexpr uint64_t kMarginPart = 4;
   const MemoryBudgets& budgets = ctx.shard.budgets();
   return group.pending().size() >= kPendingAlwaysAllowed && budgets.keys.IsOver() &&
-         budgets.all.limit() > budgets.keys.limit() && !ctx.client.origin.decides_expiry &&
-         budgets.keys.Excess() > (budgets.all.limit() - budgets.keys.limit()) / kMarginPart;
+         !ctx.client.origin.decides_expiry &&
+         budgets.keys.Excess() > budgets.KeyMargin().value_or(UINT64_MAX);
 }
 
 /// Checks that there is memory for `consumer` to read up to `count` entries after an id.

@@ -60,6 +60,7 @@ enum class Feature : uint8_t {
   kStandbys = 12,         // also the record of replicas outside the cluster
   kConsumerGroups = 12,
   kRepeatedRotations = 12,  // the policy repeat-rotation
+  kQueueWorkers = 13,       // the account rule queue-worker
   kStandbyWaits = 13,       // migrations wait for standbys, whose lag the topology records
   kTimedOutDevices = 13,    // they give way to a login in another shard; SESSION.FORGET ... KEEP
   kRevocationReasons = 13,  // the detail of a Revoker

@@ -114,6 +114,17 @@ class TwoShardsTest(ScriptsCase):
                 self.assertEqual(found, [0, 1])
             self.assert_known(node, new_sha, number)
 
+    def test_script_can_list_the_keys_of_its_own_hash_tag(self):
+        script = "return redis.call('KEYS', ARGV[1])"
+        for key in ("{jobs}:a", "{jobs}:b", "{mail}:a"):
+            self.nodes[0].call("SET", key, 1)
+        for node in self.nodes:
+            self.assertEqual(sorted(node.call("EVAL", script, 1, "{jobs}", "{jobs}:*")),
+                             [b"{jobs}:a", b"{jobs}:b"])
+            for pattern in ("*{jobs}*", "{job?}*", "{jobs*", "{}*", "{mail}*"):
+                with self.assertRaisesRegex(ReplyError, "CROSSSLOT|non local key|the same slot"):
+                    node.call("EVAL", script, 1, "{jobs}", pattern)
+
     def test_keyless_script_can_scan_and_delete_the_keys_of_its_shard(self):
         by_keys = """local found = redis.call('KEYS', ARGV[1])
                      for _, key in ipairs(found) do redis.call('DEL', key) end return #found"""

@@ -133,7 +133,21 @@ class SessionLimits(SeveralShards):
 
 
 class From060(SessionLimits):
-    """Every feature of this build also works while a node runs 0.6.0."""
+    def test_workers_rule_waits_until_the_last_old_node_is_upgraded(self) -> None:
+        last, others = self.upgrade_all_but_one()
+        rules = ("on", "nopass", "~*", "+@all")
+        last.insist("ACL", "SETUSER", "jobs", *rules)
+        wait_for(lambda: others[0].call("ACL", "GETUSER", "jobs"))
+        with self.assertRaisesRegex(ReplyError, f"queue-worker needs .* upgrade .*:{last.port}"):
+            others[0].call("ACL", "SETUSER", "jobs", "queue-worker")
+        others[1].server.stop()
+        others[1].start("--user", "local", *rules, "queue-worker")
+        wait_for(lambda: "account local in this node's files is not" in others[1].server.log())
+        self.assertEqual(last.call("ACL", "USERS"), [b"default", b"jobs"])
+        last.server.stop()
+        last.start()
+        wait_for(lambda: b"queue-worker" in self.connect(last).raw("ACL", "GETUSER", "local"))
+        last.insist("ACL", "SETUSER", "jobs", "queue-worker")
 
 
 class From050(SessionLimits):

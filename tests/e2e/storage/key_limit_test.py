@@ -53,6 +53,63 @@ class KeyLimit(ReplicaCase):
                           ("LPOP", "active")] * jobs)
         self.assertEqual(client.call("LPUSH", "queue", bytes(100_000)), 1)
 
+    def worker_of(self, server: servers.Server, admin: Connection) -> Connection:
+        admin.call("ACL", "SETUSER", "worker", "on", "nopass", "~*", "&*", "+@all", "queue-worker")
+        worker = server.connect()
+        self.addCleanup(worker.close)
+        worker.call("AUTH", "worker", "any")
+        return worker
+
+    def test_workers_account_has_bounded_room_above_the_limit(self) -> None:
+        store = "return redis.call('SET', KEYS[1], ARGV[1])"
+        for options, bound in (GUIDE, 7 * MIB), (("--maxmemory-keys", "4mb"), 8 * MIB):
+            server, client = self.start(*options)
+            worker = self.worker_of(server, client)
+            self.fill_queue(client)
+            result = bytes(100_000)
+            call_all(worker, [("SET", "a", result), ("EVAL", store, 1, "b", result), ("MULTI",),
+                              ("SET", "c", result), ("EVAL", store, 1, "d", result), ("EXEC",)])
+            self.assertEqual(worker.call("EXISTS", *"abcd"), 4)
+            self.assertRegex(client.raw("LPUSH", "queue", "job"), REFUSAL)
+            self.assertRegex(client.raw("EVAL", store, 1, "e", 1), REFUSAL)
+            self.assertRegex(worker.raw("SET", "e", bytes(bound - 4 * MIB)), REFUSAL)
+
+            self.fill_queue(worker)
+            self.assertAlmostEqual(figure(client, "used_memory_keys"), bound, delta=MIB / 16)
+            replies = [worker.raw("EVAL", store, 1, number, result) for number in range(2)]
+            self.assertRegex(replies[1], REFUSAL)
+            call_all(client, [("SESSION.CREATE", "shop", user, "FIELDS", 1, "cart",
+                               self.draw.randbytes(5000)) for user in range(1000)])
+
+    def test_workers_rule_is_listed_and_can_be_removed(self) -> None:
+        server, client = self.start(*GUIDE)
+        worker = self.worker_of(server, client)
+        self.assertIn(b"queue-worker", client.call("ACL", "GETUSER", "worker")[1])
+        listed = client.call("ACL", "LIST")[1].split()[2:]
+        client.call("SET", "job", bytes(1000))
+        client.call("CONFIG", "SET", "maxmemory-keys", 100)
+        client.call("ACL", "SETUSER", "worker", "no-queue-worker")
+        self.assertRegex(worker.raw("SET", "result", 1), REFUSAL)
+        client.call("ACL", "SETUSER", "worker", "reset", *listed)
+        worker.call("SET", "result", 1)
+
+    def test_workers_writes_evict_before_they_exceed_the_limit(self) -> None:
+        server, client = self.start(*GUIDE, "--maxmemory-policy", "allkeys-lru")
+        call_all(self.worker_of(server, client),
+                 [("SET", number, self.draw.randbytes(2000)) for number in range(3000)])
+        self.assertLess(figure(client, "used_memory_keys"), 4.1 * MIB)
+
+    def test_replacing_a_large_value_counts_only_its_growth(self) -> None:
+        _, client = self.start()
+        for key, count in ("double", 200_000), ("list", 100_000):
+            client.call("RPUSH", key, *range(count))
+        double, same = client.call("DUMP", "double"), client.call("DUMP", "list")
+        client.call("DEL", "double")
+        client.call("CONFIG", "SET", "maxmemory-keys", figure(client, "used_memory_keys") * 5 // 4)
+        client.call("RESTORE", "list", 0, same, "REPLACE")
+        self.assertRegex(client.raw("RESTORE", "list", 0, double, "REPLACE"), REFUSAL)
+        self.assertRegex(client.raw("RESTORE", "other", 0, same), REFUSAL)
+
     def test_share_follows_maxmemory_and_bad_values_are_refused(self) -> None:
         _, client = self.start()
         self.assertEqual(client.call("CONFIG", "GET", "maxmemory-keys")[1], b"0")

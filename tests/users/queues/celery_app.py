@@ -4,13 +4,16 @@ import sys
 
 import celery
 
-from jobs import serve, square
+from jobs import IMPATIENT, serve, square, url_of
 
 port, role = sys.argv[1:]
-url = f"redis://127.0.0.1:{port}/0"
+url = url_of(port)
 app = celery.Celery(broker=url, backend=url)
 app.conf.broker_transport_options = {"global_keyprefix": "{jobs}"}
 app.conf.result_backend_transport_options = {"global_keyprefix": "{jobs}"}
+if IMPATIENT:
+    app.conf.broker_transport_options["visibility_timeout"] = 1
+    app.conf.task_acks_late = True
 task = app.task(square)
 
 

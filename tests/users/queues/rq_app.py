@@ -5,10 +5,10 @@ import sys
 import redis
 import rq
 
-from jobs import serve, square
+from jobs import serve, square, url_of
 
 port, role = sys.argv[1:]
-queue = rq.Queue(connection=redis.Redis("127.0.0.1", int(port), socket_timeout=600))
+queue = rq.Queue(connection=redis.Redis.from_url(url_of(port), socket_timeout=600))
 if role == "worker":
     rq.Worker([queue]).work()
 else:

@@ -7,15 +7,16 @@ import sys
 import redis
 from taskiq_redis import RedisAsyncResultBackend, RedisStreamBroker
 
-from jobs import serve, square
+from jobs import IMPATIENT, serve, square, url_of
 
 if __name__ == "__main__":
-    os.environ["QUEUE_URL"] = f"redis://127.0.0.1:{sys.argv[1]}"
+    os.environ["QUEUE_URL"] = url_of(sys.argv[1])
 url = os.environ["QUEUE_URL"]
 # The broker reads from the start, because a job may be added before a worker creates the group.
 # Without its own retry, a lost connection ends the worker, which drops the results of running jobs.
 broker = RedisStreamBroker(
-    url, queue_name="{jobs}", consumer_id="0", retry_on_error=[redis.ConnectionError]
+    url, queue_name="{jobs}", consumer_id="0", retry_on_error=[redis.ConnectionError],
+    idle_timeout=1 if IMPATIENT else 600_000
 ).with_result_backend(
     RedisAsyncResultBackend(url, prefix_str="{jobs}", retry_on_error=[redis.ConnectionError]))
 task = broker.task("square")(square)
