@@ -110,6 +110,7 @@ void ShardTarget::EndFullSync(const RdbImport::Report& report) {
   skipped_.description = DescribeOthers(report);
   if (skipped_.keys > 0) Log(LogLevel::kWarning, "Left out: {}", skipped_.description);
   shard_.keys().RelieveLoading(true);
+  shard_.WarnOfExcessKeys();
   if (std::exchange(syncing_, false)) shard_.set_loading(false);
 }
 

@@ -97,6 +97,7 @@ Result<void> Persistence::EndLoading() {
   StateLoading::Loaded state = loading_->loaded();
   loading_.reset();
   shard_.set_loading(false);
+  shard_.WarnOfExcessKeys();
   if (state.new_history) TRY_VOID(RemoveNewHistoryMark(disk_, options_.directory));
   started_ = true;
   // The previous process may have died between renaming a snapshot and syncing the directory.

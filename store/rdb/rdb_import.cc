@@ -8,6 +8,8 @@
 
 #include "store/base/number.h"
 #include "store/base/text/shown_text.h"
+#include "store/keyspace/memory_plan.h"
+#include "store/rdb/rdb_dump.h"
 
 namespace cloakroom {
 namespace {
@@ -26,6 +28,25 @@ std::string DescribeOthers(const RdbImport::Report& report) {
                         report.others[i].db, report.others[i].type);
   if (report.other_keys > kNamedMax) text += ", ...";
   return text;
+}
+
+DumpFootprint FootprintOf(Keyspace& scratch, std::string_view payload) {
+  if (!DumpIsIntact(payload)) return {};
+  WriteBatch flush;
+  flush.Delete(0, scratch.Ref(""));
+  scratch.Apply({}, flush.bytes());
+  scratch.SweepDetached();
+  size_t planned = 0;
+  RdbImport import(scratch, {}, [&](WriteBatch& batch) -> Result<void> {
+    planned += MemoryFor(scratch, batch);
+    scratch.Apply({}, batch.bytes(), batch.positions());
+    batch.Clear();
+    return {};
+  });
+  if (!ReadDump(payload, import) || !import.Finish()) return {};
+  const Entry* const entry = scratch.FindStored(0, scratch.Ref(""));
+  const size_t held = entry == nullptr ? 0 : scratch.EntryBytes(*entry);
+  return {static_cast<int64_t>(held), static_cast<int64_t>(planned - std::min(planned, held))};
 }
 
 RdbImport::RdbImport(const Keyspace& keys, const Options& options, Commit commit)

@@ -84,6 +84,14 @@ class RdbImport final : public RdbSink {
   bool made_ = false;  // part of the key has been added to a batch
 };
 
+/// The memory that the value of a DUMP payload takes in a server, without its key.
+struct DumpFootprint {
+  int64_t held_bytes = 0;
+  int64_t reserve_bytes = 0;  // what RESTORE must find free beyond that
+};
+/// Measures `payload` by loading it into `scratch`. An unsupported or damaged one takes no memory.
+[[nodiscard]] DumpFootprint FootprintOf(Keyspace& scratch, std::string_view payload);
+
 /// Summarizes the skipped keys, with prefixes of the first few names: "2 of type array, 1 of type
 /// module: jo... (db 0, array), qu... (db 0, array), ...".
 [[nodiscard]] std::string DescribeOthers(const RdbImport::Report& report);

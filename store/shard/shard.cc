@@ -7,6 +7,7 @@
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/inject_bug.h"
+#include "store/base/log.h"
 #include "store/keyspace/idle_compressor.h"
 #include "store/keyspace/restore_mark.h"
 #include "store/op/session_op.h"
@@ -363,6 +364,19 @@ const MemoryBudget& Shard::Measure() {
   budgets_.Measured(keys_.Use());
   evictor_.RecordMeasured();
   return budgets_.all;
+}
+
+void Shard::WarnOfExcessKeys() {
+  if (!budgets_.keys.limited()) return;
+  Measure();
+  if (!budgets_.keys.IsOver()) return;
+  const size_t bytes = budgets_.keys.Counted();
+  Log(LogLevel::kWarning,
+      "The loaded keys take {} bytes, but their limit is {}, so as a primary this server {}. Set "
+      "maxmemory-keys to {}mb or more",
+      bytes, budgets_.keys.limit(),
+      evictor_.EvictsKeys(MemoryLimit::kKeys) ? "evicts keys" : "refuses writes",
+      ((bytes + bytes / 4) >> 20) + 1);
 }
 
 // Evict only while the log accepts writes, or all later replies would wait for the eviction

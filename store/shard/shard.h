@@ -109,6 +109,8 @@ class Shard {
   void BeginEpoch(uint64_t epoch);
   /// While the state is loading it is incomplete, so no client may read or change it.
   void set_loading(bool loading) { loading_ = loading; }
+  /// Logs a warning if the keys exceed their limit, which loading ignores.
+  void WarnOfExcessKeys();
   [[nodiscard]] bool loading() const { return loading_; }
 
   // Replication.

@@ -88,10 +88,11 @@ Result<copy_in::TargetView> ViewOfTarget(std::string_view status) {
   TRY(const ClusterReport report, ReadClusterReport(status));
   copy_in::TargetView view;
   view.cluster = report.cluster;
+  view.self = report.self;
   view.shards = report.shards.size();
   std::set<uint64_t> replicated;
   for (const ClusterReport::Node& node : report.nodes) {
-    view.addresses.emplace_back(node.host, node.port);
+    view.nodes.push_back({node.id, node.host, node.port});
     if (node.role != "replica") continue;
     view.is_of_replica |= node.id == report.self;
     if (node.in_sync && node.shard) replicated.insert(*node.shard);
@@ -112,10 +113,11 @@ void WarnOfUncheckedName(const Endpoint& endpoint, std::string_view side, std::s
                side, prefix);
 }
 
-Result<void> CopyIn(copy_in::Options& options, bool finish, bool only_checks) {
+Result<void> CopyIn(copy_in::Options& options, bool finish,
+                    Result<void> (*run)(const copy_in::Options&)) {
   WarnOfUncheckedName(options.source, "source", "--source-");
   WarnOfUncheckedName(options.target, "target", "--");
-  Progress progress(only_checks ? "the check" : "the copy");
+  Progress progress(run == copy_in::Run ? "the copy" : "the check");
   logged_to = &progress;
   SetLogLevel(LogLevel::kWarning);
   SetLogSink(SayLogLine);
@@ -130,7 +132,7 @@ Result<void> CopyIn(copy_in::Options& options, bool finish, bool only_checks) {
                          }};
   FinishLine finish_line;
   options.asks_to_finish = [&] { return finish || finish_line.WasTyped(); };
-  Result<void> done = only_checks ? copy_in::RunCheckAlone(options) : copy_in::Run(options);
+  Result<void> done = run(options);
   progress.EraseBar();
   SetLogSink(nullptr);
   logged_to = nullptr;
@@ -163,6 +165,7 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& a
   int patience_s = 60;
   bool finish = false;
   bool only_checks = false;
+  bool only_measures = false;
   TlsOptions tls;
   CLI::App app(kCopyInHelp, "cloakroom-cli [OPTIONS] copy-in");
   app.set_help_flag("--help", "Print this help and exit");
@@ -181,6 +184,11 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& a
          "--no-check", [&options] { options.checks = false; },
          "Finish without comparing both sides")
       ->excludes(check);
+  auto* const ignore = app.add_flag("--ignore-limits", options.ignores_limits,
+                                    "Go on even if the data exceeds the target's memory limits");
+  app.add_flag("--check-size", only_measures,
+               "Only estimate whether the data fits the target's memory limits; write nothing")
+      ->excludes("--finish", "--scan", "--replace", "--no-check", check, ignore);
   app.add_option("--sample", options.sample_percent,
                  "How many values of a large database the check compares")
       ->type_name("PERCENT")
@@ -224,7 +232,10 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& a
   options.target.timeout = kTargetTimeout;
   options.refuse_unsupported = other_types == "refuse";
   options.patience_ms = TimeMs{patience_s} * 1000;
-  const Result<void> done = CopyIn(options, finish, only_checks);
+  const Result<void> done = CopyIn(options, finish,
+                                   only_measures ? copy_in::RunSizeCheck
+                                   : only_checks ? copy_in::RunCheckAlone
+                                                 : copy_in::Run);
   if (done) return 0;
   fmt::print(stderr, "cloakroom-cli: {}\n", done.error().message);
   if (options.source.tls && done.error().message.find(" mismatch") != std::string::npos)

@@ -4,6 +4,7 @@
 
 #include "client/cli/connection/retry.h"
 #include "client/cli/copy_in/check.h"
+#include "client/cli/copy_in/limit_check.h"
 #include "client/cli/copy_in/target.h"
 
 namespace cloakroom::copy_in {
@@ -13,7 +14,8 @@ constexpr TimeMs kBetweenAttemptsMs = 250;
 constexpr TimeMs kOffsetPollMs = 10;
 constexpr TimeMs kLagMsMax = 10'000;  // the longest wait for a replica before each look
 
-/// The check of a target that REPLICAOF, an import or an earlier copy has filled.
+/// The checks that copy nothing: of the target's limits, and of a target that REPLICAOF, an import
+/// or an earlier copy has filled.
 class CheckAlone {
  public:
   explicit CheckAlone(const Options& options)
@@ -23,13 +25,41 @@ class CheckAlone {
         target_(options.target, options.read_view) {}
 
   [[nodiscard]] Result<void> Run() {
+    TRY(CheckReport report, Persist<CheckReport>([this] { return Attempt(); }));
+    if (const Result<std::string> verdict = report.Verdict(); !verdict)
+      return Fail(Code::kInvalid, "{}{}{}", verdict.error().message,
+                  reader_.load().written() == true && !follows_
+                      ? "\nThe source still gets writes, which this target does not replicate."
+                      : "",
+                  limits_.ExplainFailure(/*while_copying=*/false));
+    TRY(std::string obstacle, limits_.AfterCopy(nullptr));
+    if (report.obstacle.empty()) report.obstacle = std::move(obstacle);
+    TRY(const std::string verdict, report.Verdict());
+    if (!report.obstacle.empty()) return Fail(Code::kNoAuth, "{}", verdict);
+    options_.display.print(verdict);
+    return {};
+  }
+
+  [[nodiscard]] Result<void> RunSizeCheck() {
+    TRY(const std::string line, Persist<std::string>([this] { return limits_.Alone(); }));
+    options_.display.print(line);
+    return {};
+  }
+
+ private:
+  [[nodiscard]] TimeMs Now() { return clock_.MonotonicUs() / 1000; }
+
+  /// Connects to both sides, and repeats `work` after transient errors.
+  template <typename T>
+  [[nodiscard]] Result<T> Persist(FunctionRef<Result<T>()> work) {
     TRY_VOID(target_.Greet(/*writes=*/false));
     TRY(const std::optional<TimeMs> target_ms, target_.peer().Time());
     TRY_VOID(source_.Greet(target_ms));
-    Result<CheckReport> report;
+    Result<T> outcome;
     const auto attempt = [&]() -> Result<void> {
-      report = Attempt();
-      TRY_VOID(report);
+      const Result<void> found = Discover();
+      outcome = found ? work() : tl::unexpected(found.error());
+      if (!outcome) return tl::unexpected(outcome.error());
       return {};
     };
     const auto pause = [this](const Error& error) {
@@ -40,25 +70,16 @@ class CheckAlone {
     };
     // A check that gives up reports its last error as it is.
     static_cast<void>(Retry(clock_, options_.patience_ms, attempt, pause));
-    if (!report) return tl::unexpected(report.error());
-    const Result<std::string> verdict = report->Verdict();
-    if (!verdict)
-      return Fail(Code::kInvalid, "{}{}", verdict.error().message,
-                  reader_.load().written() == true && !follows_
-                      ? "\nThe source still gets writes, which this target does not replicate."
-                      : "");
-    if (!report->obstacle.empty()) return Fail(Code::kNoAuth, "{}", *verdict);
-    options_.display.print(*verdict);
-    return {};
+    return outcome;
   }
 
- private:
-  [[nodiscard]] TimeMs Now() { return clock_.MonotonicUs() / 1000; }
-
-  [[nodiscard]] Result<CheckReport> Attempt() {
+  [[nodiscard]] Result<void> Discover() {
     TRY_VOID(target_.Reconnect());
     TRY_VOID(target_.DiscoverNodes());
-    TRY_VOID(source_.Discover());
+    return source_.Discover();
+  }
+
+  [[nodiscard]] Result<CheckReport> Attempt() {
     const auto catch_up = [this](uint32_t, const std::vector<std::string>&) {
       return AwaitReplica();
     };
@@ -91,6 +112,7 @@ class CheckAlone {
   Source source_;
   SourceReader reader_;
   Target target_;
+  LimitCheck limits_{reader_, target_, options_};
   bool follows_ = false;  // whether the target is a replica with a working link
   TimeMs shown_ms_ = 0;
 };
@@ -98,5 +120,6 @@ class CheckAlone {
 }  // namespace
 
 Result<void> RunCheckAlone(const Options& options) { return CheckAlone(options).Run(); }
+Result<void> RunSizeCheck(const Options& options) { return CheckAlone(options).RunSizeCheck(); }
 
 }  // namespace cloakroom::copy_in

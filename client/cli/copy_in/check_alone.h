@@ -9,4 +9,7 @@ namespace cloakroom::copy_in {
 ///   errors  there is a gap, or the check is incomplete
 [[nodiscard]] Result<void> RunCheckAlone(const Options& options);
 
+/// Estimates whether the source's keys fit the target's memory limits, and writes nothing.
+[[nodiscard]] Result<void> RunSizeCheck(const Options& options);
+
 }  // namespace cloakroom::copy_in

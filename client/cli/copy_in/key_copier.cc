@@ -76,7 +76,7 @@ Result<bool> KeyCopier::Copy(uint32_t db, std::span<const std::string> keys) {
   const auto take = [&](size_t i, const SourceReader::Value& value) -> Result<void> {
     const Holding& holding = holdings[i];
     bytes += value.payload.size();
-    largest_bytes_ = std::max(largest_bytes_, value.payload.size());
+    pacer_.RecordSize(db, keys[i], value.size_bytes);
     TRY(const bool exists, value.exists ? IsSupported(db, keys[i], value.payload) : false);
     if (!holding.listed) {
       if (exists) taken.push_back(keys[i]);
@@ -113,6 +113,7 @@ Result<void> KeyCopier::DeleteGone(uint32_t db, std::span<const std::string> key
   ArgList gone;
   const auto take = [&](size_t i, const SourceReader::Value& value) -> Result<void> {
     if (value.exists) return {};
+    pacer_.RecordSize(db, keys[i], 0);
     gone.push_back(keys[i]);
     unsettled_.emplace_back(db, keys[i]);
     return {};

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "client/cli/copy_in/ledger.h"
+#include "client/cli/copy_in/pacer.h"
 #include "client/cli/copy_in/source_reader.h"
 #include "client/cli/copy_in/target.h"
 #include "redis_compat/migrate/changed_keys.h"
@@ -20,8 +21,13 @@ class KeyCopier {
  public:
   /// `replace` allows overwriting keys in the target that did not come from the source.
   KeyCopier(SourceReader& source, Target& target, Ledger& ledger, ChangedKeys& changes,
-            bool replace)
-      : source_(source), target_(target), ledger_(ledger), changes_(changes), replace_(replace) {}
+            Pacer& pacer, bool replace)
+      : source_(source),
+        target_(target),
+        ledger_(ledger),
+        changes_(changes),
+        pacer_(pacer),
+        replace_(replace) {}
 
   /// Copies or deletes at most batch_keys() keys. Returns whether any of them was written or
   /// deleted, not counting keys that merely expired.
@@ -34,8 +40,6 @@ class KeyCopier {
 
   /// How many keys to copy per batch. Changes wait while a batch is copied.
   [[nodiscard]] size_t batch_keys() const { return batch_keys_; }
-  /// Returns the size of the largest value seen since the last call.
-  [[nodiscard]] size_t TakeLargest() { return std::exchange(largest_bytes_, 0); }
 
  private:
   /// The state of a key in the target.
@@ -56,9 +60,9 @@ class KeyCopier {
   Target& target_;
   Ledger& ledger_;
   ChangedKeys& changes_;
+  Pacer& pacer_;  // learns the sizes of the values
   const bool replace_;
   size_t batch_keys_ = 8;
-  size_t largest_bytes_ = 0;
   std::vector<std::pair<uint32_t, std::string>> unsettled_;  // pairs of database and key
 };
 

@@ -93,6 +93,28 @@ Result<uint64_t> Ledger::Seal() {
   return keys;
 }
 
+Result<std::vector<int64_t>> Ledger::Measure() {
+  target_.Select(db_);
+  for (const std::string& set : sets_) target_.Add({"MEMORY", "USAGE", set});
+  std::vector<int64_t> sizes(sets_.size());
+  for (int64_t& size : sizes) {
+    TRY(const ReplyPtr reply, target_.Next());
+    size = reply->integer;
+  }
+  return sizes;
+}
+
+// A set is a key of its own, and has a hash table from 129 members on.
+int64_t Ledger::EntryBytes(std::string_view key, uint64_t nth) {
+  constexpr int64_t kSetBytes = 80;
+  constexpr int64_t kTableMemberBytes = 32;
+  constexpr int64_t kCompactMembers = 128;
+  const int64_t bytes = static_cast<int64_t>(key.size()) + 4;
+  if (nth == 1) return bytes + kSetBytes;
+  if (nth == kCompactMembers + 1) return bytes + (kCompactMembers + 1) * kTableMemberBytes;
+  return nth <= kCompactMembers ? bytes : bytes + kTableMemberBytes;
+}
+
 Result<void> Ledger::Delete() {
   target_.Select(db_);
   for (const std::string& set : sets_) target_.AddQuiet({"UNLINK", set});

@@ -45,6 +45,11 @@ class Ledger {
   [[nodiscard]] Result<uint64_t> Seal();
   [[nodiscard]] Result<void> Delete();
 
+  /// Returns the memory that the ledger takes in each slot, or 0 where the target does not tell.
+  [[nodiscard]] Result<std::vector<int64_t>> Measure();
+  /// About how much memory it takes to add the `nth` entry of a slot, counted from 1.
+  [[nodiscard]] static int64_t EntryBytes(std::string_view key, uint64_t nth);
+
  private:
   void Queue(std::string_view command, uint32_t db, std::string_view key, bool quiet);
 

@@ -12,6 +12,7 @@
 #include "client/cli/connection/retry.h"
 #include "client/cli/copy_in/check.h"
 #include "client/cli/copy_in/key_copier.h"
+#include "client/cli/copy_in/limit_check.h"
 #include "client/cli/copy_in/streams.h"
 #include "redis_compat/modules/all_modules.h"
 #include "store/base/format.h"
@@ -27,8 +28,7 @@ constexpr TimeMs kRetryMs = 250;   // delay before a retry after an error
 constexpr TimeMs kStillMs = 1000;  // the copy finishes after this long without a write
 // A node may still execute requests up to 5 s after their connection is lost.
 constexpr TimeMs kLingerMs = 5500;
-constexpr TimeMs kRestMsMax = 5000;  // longest pause after copying a large value
-constexpr size_t kRestBytesPerMs = 10'000;
+constexpr TimeMs kRoundMsMax = 500;  // longest pause between rounds, under a high write rate
 
 /// The main loop of copy-in. README.md describes its stages.
 class LiveCopy {
@@ -41,7 +41,7 @@ class LiveCopy {
         streams_(loop_, changes_, options.source, options.refuse_unsupported),
         target_(options.target, options.read_view),
         ledger_(target_.peer()),
-        copier_(reader_, target_, ledger_, changes_, options.replace) {
+        copier_(reader_, target_, ledger_, changes_, pacer_, options.replace) {
     RegisterAllModules(registry_);
     loop_.OnSignal(SIGUSR1, [this] { finishing_ = true; });
     for (const int each : {SIGINT, SIGTERM}) loop_.OnSignal(each, [this] { interrupted_ = true; });
@@ -55,10 +55,12 @@ class LiveCopy {
           [this](const Error& error) { return Endure(error); });
       trouble_.clear();
       if (done) continue;
-      if (stage_ == Stage::kDumps) return done;
+      if (stage_ <= Stage::kDumps) return done;
+      const bool may_be_full = has_gap_ || done.error().message.find(": OOM ") != std::string::npos;
       return Fail(done.error().code,
-                  "{}\nThe copy is not finished. Run the same command again to resume.",
-                  done.error().message);
+                  "{}{}\nThe copy is not finished. Run the same command again to resume.",
+                  done.error().message,
+                  may_be_full ? limits_.ExplainFailure(/*while_copying=*/true) : "");
     }
     options_.display.print(verdict_.value_or("The copy is not verified, because of --no-check."));
     options_.display.print(fmt::format("Finished: all {} have arrived. Switch the clients.",
@@ -67,7 +69,7 @@ class LiveCopy {
   }
 
  private:
-  enum class Stage : uint8_t { kDumps, kCopying, kInSync, kSealed, kDone };
+  enum class Stage : uint8_t { kMeasuring, kDumps, kCopying, kInSync, kSealed, kDone };
   /// A scan of one database of a primary.
   struct Walk {
     PeerAddress primary;
@@ -97,7 +99,18 @@ class LiveCopy {
   [[nodiscard]] Result<void> Round() {
     TRY_VOID(Breathe());
     if (failed_) TRY_VOID(Recover());
-    if (stage_ == Stage::kSealed) return End();
+    if (stage_ == Stage::kMeasuring) return Measure();
+    return stage_ == Stage::kSealed ? End() : Follow();
+  }
+
+  [[nodiscard]] Result<void> Measure() {
+    TRY_VOID(source_.Discover());
+    TRY_VOID(limits_.BeforeCopy());
+    stage_ = Stage::kDumps;
+    return {};
+  }
+
+  [[nodiscard]] Result<void> Follow() {
     const TimeMs began_ms = Now();
     TRY(const bool has_all, began_ms - scanned_ms_ >= kScanMs ? ScanNodes() : false);
     TRY_VOID(streams_.Check());
@@ -105,12 +118,13 @@ class LiveCopy {
     if (stage_ == Stage::kDumps) stage_ = Stage::kCopying;
     if (opened_ids_ != source_.ids()) TRY_VOID(ledger_.Open(source_.ids()));
     opened_ids_ = source_.ids();
+    static_cast<void>(source_.TakeBusyUs());
     TRY_VOID(CopyChanges());
+    const TimeMs rest_ms = Pacer::RestAfter(source_.TakeBusyUs());
+    if (scanned_ms_ >= began_ms) TRY_VOID(CopyLargeKeys());
     if (sweep_ || !walks_.empty() || !unwalked_.empty()) return Scan();
     if (has_all) TRY_VOID(InSync(began_ms));
-    // Pause after a large value, so that one that changes constantly cannot overload the source.
-    const auto rest_ms = static_cast<TimeMs>(copier_.TakeLargest() / kRestBytesPerMs);
-    return Rest(std::clamp(rest_ms, kRoundMs, finishing_ ? kStillMs : kRestMsMax));
+    return Rest(std::clamp(rest_ms, kRoundMs, kRoundMsMax));
   }
 
   /// Follows the current primaries. Returns whether all their writes so far have been recorded.
@@ -168,13 +182,54 @@ class LiveCopy {
     if (target_.TakeLoss() || changes.any_written) WalkAgain(source_.primaries());
     changed_ = std::move(changes.keys);
     for (auto& [db, keys] : changed_) {
+      TRY(const bool any_deferred, DeferLargeKeys(db, keys));
       TRY(const bool any_written, CopyAll(db, keys));
-      if (!any_written) continue;
+      if (!any_written && !any_deferred) continue;
       written_ms_ = Now();
       if (finishing_ && stage_ == Stage::kInSync && !std::exchange(told_of_writes_, true))
         options_.display.print("The source still gets writes. The copy ends after the last one.");
     }
     changed_.clear();
+    return {};
+  }
+
+  /// Moves the large values among `keys` to the pacer, and returns whether there were any. Deleted
+  /// and expired keys stay, because they need no DUMP.
+  [[nodiscard]] Result<bool> DeferLargeKeys(uint32_t db, std::vector<std::string>& keys) {
+    const auto large = std::ranges::partition(
+        keys, [&](const std::string& key) { return !pacer_.IsLarge(db, key); });
+    std::vector<std::string> gone;
+    const auto visit = [&](size_t i, const SourceReader::Value& value) -> Result<void> {
+      const std::string& key = std::span(large)[i];
+      value.exists ? pacer_.Defer(db, key, taken_ms_, Now()) : gone.push_back(key);
+      return {};
+    };
+    TRY_VOID(reader_.Fetch(db, large, /*with_payloads=*/false, visit));
+    const bool any_deferred = gone.size() < large.size();
+    keys.erase(large.begin(), large.end());
+    keys.insert(keys.end(), gone.begin(), gone.end());
+    return any_deferred;
+  }
+
+  /// Copies the deferred keys whose turn has come.
+  [[nodiscard]] Result<void> CopyLargeKeys() {
+    TRY_VOID(CopyDeferred(pacer_.Overdue(Now())));
+    TRY_VOID(CopyDeferred(pacer_.Next(Now())));
+    pacer_.Charge(source_.TakeBusyUs(), Now());
+    return {};
+  }
+
+  [[nodiscard]] Result<void> CopyAllDeferred() {
+    TRY_VOID(CopyDeferred(pacer_.Overdue(INT64_MAX)));
+    pacer_.Charge(source_.TakeBusyUs(), Now());
+    return {};
+  }
+
+  /// Afterwards, Source::TakeBusyUs returns the cost of these keys alone.
+  [[nodiscard]] Result<void> CopyDeferred(const Pacer::KeysByDb& deferred) {
+    static_cast<void>(source_.TakeBusyUs());
+    for (auto [db, keys] : deferred) TRY_VOID(CopyAll(db, keys));
+    pacer_.Release(deferred);
     return {};
   }
 
@@ -193,11 +248,7 @@ class LiveCopy {
 
   [[nodiscard]] Result<void> Scan() {
     for (; !unwalked_.empty(); unwalked_.pop_back()) {
-      TRY(auto sizes, source_.ReportedSizes(unwalked_.back()));
-      if (sizes.empty()) {  // a hosted service may omit that section of INFO
-        TRY(const Source::Databases found, source_.ProbeDatabases(unwalked_.back()));
-        for (const uint32_t db : found.used) sizes[db] = 0;
-      }
+      TRY(const auto sizes, source_.DatabaseSizes(unwalked_.back()));
       if (walks_.empty()) walked_keys_ = keys_to_walk_ = 0;
       for (const auto& [db, size] : sizes) {
         walks_.push_back({unwalked_.back(), db});
@@ -206,7 +257,7 @@ class LiveCopy {
     }
     for (const TimeMs began_ms = Now(); Now() - began_ms < kSliceMs && (sweep_ || !walks_.empty());)
       TRY_VOID(sweep_ ? StepOfSweep(*sweep_) : StepOfWalk(walks_.front()));
-    static_cast<void>(copier_.TakeLargest());
+    pacer_.Charge(source_.TakeBusyUs(), Now());
     return {};
   }
 
@@ -231,9 +282,14 @@ class LiveCopy {
     return {};
   }
 
-  /// Called when the target has all data that the source had at `then_ms`.
+  /// Called when the target has all data that the source had at `then_ms`, except deferred keys.
   [[nodiscard]] Result<void> InSync(TimeMs then_ms) {
-    arrived_ms_ = then_ms;
+    const bool is_still =
+        finishing_ && stage_ == Stage::kInSync && then_ms - written_ms_ >= kStillMs;
+    // Both the initial copy and the cutover include everything.
+    if (taken_ms_ == 0 || is_still) TRY_VOID(CopyAllDeferred());
+    taken_ms_ = then_ms;
+    arrived_ms_ = pacer_.since_ms().value_or(then_ms);
     if (std::exchange(stage_, Stage::kInSync) != Stage::kInSync) {
       // Assume a recent write, because the initial scan cannot tell new writes from old keys.
       written_ms_ = Now();
@@ -245,7 +301,7 @@ class LiveCopy {
             "To switch, stop the writes to the source. Then type finish, or run kill -USR1 {}.",
             getpid()));
     }
-    if (!finishing_ || then_ms - written_ms_ < kStillMs) return {};
+    if (!is_still) return {};
     // The source may be written to during the check, so the copy must be in sync again after it.
     if (options_.checks && !verdict_) return Verify();
     TRY_VOID(reader_.Watch(/*at_once=*/true));
@@ -260,14 +316,19 @@ class LiveCopy {
     const auto catch_up = [this](uint32_t db, std::vector<std::string> keys) {
       return options_.only_scans ? CopyAgain(db, keys) : CopyUpToNow();
     };
-    const Result<CheckReport> report = CheckCopy(reader_, target_.peer(), options_, wait_, catch_up,
-                                                 [this](uint64_t keys) { checked_keys_ = keys; });
+    Result<CheckReport> report = CheckCopy(reader_, target_.peer(), options_, wait_, catch_up,
+                                           [this](uint64_t keys) { checked_keys_ = keys; });
     checked_keys_.reset();
     if (!report) return tl::unexpected(report.error());
     // After a failover on either side, the copy starts again, and a gap means nothing.
     TRY_VOID(ScanNodes());
     TRY_VOID(CopyChanges());
     if (sweep_) return {};
+    has_gap_ = !report->Verdict();
+    if (!has_gap_) {
+      TRY(std::string obstacle, limits_.AfterCopy(&ledger_));
+      if (report->obstacle.empty()) report->obstacle = std::move(obstacle);
+    }
     TRY(verdict_, report->Verdict());
     if (!options_.only_scans || reader_.load().written() != true) return {};
     options_.display.say(
@@ -283,7 +344,8 @@ class LiveCopy {
       TRY(has_all, ScanNodes());
       TRY_VOID(streams_.Check());
     }
-    return CopyChanges();
+    TRY_VOID(CopyChanges());
+    return CopyAllDeferred();
   }
 
   /// Copies keys that differ after a scan, if writes to the source may be the reason.
@@ -343,6 +405,7 @@ class LiveCopy {
   void Show() {
     const auto& show = options_.display.show;
     if (!trouble_.empty()) return show(std::nullopt, "waiting: " + trouble_);
+    if (stage_ == Stage::kMeasuring) return;  // LimitCheck shows its own progress
     if (const size_t waiting = streams_.CountWaiting(); waiting > 0 && walks_.empty())
       return show(std::nullopt,
                   fmt::format("waiting for the dumps of {}: {} MB read", Counted(waiting, "shard"),
@@ -372,9 +435,11 @@ class LiveCopy {
   Streams streams_;
   Target target_;
   Ledger ledger_;
+  Pacer pacer_;
   KeyCopier copier_;
+  LimitCheck limits_{reader_, target_, options_};
 
-  Stage stage_ = Stage::kDumps;
+  Stage stage_ = Stage::kMeasuring;
   bool finishing_ = options_.only_scans;
   bool told_of_writes_ = false;
   bool interrupted_ = false;
@@ -383,6 +448,7 @@ class LiveCopy {
   std::vector<PeerAddress>
       known_primaries_;  // With --scan, a change of the source's primaries restarts the copy.
   uint64_t final_keys_ = 0;
+  bool has_gap_ = false;                  // the check has found one
   std::optional<uint64_t> checked_keys_;  // set while the check runs
   std::optional<std::string> verdict_;    // set once the check has found no gap
 
@@ -397,8 +463,9 @@ class LiveCopy {
   bool failed_ = false;  // the connections were dropped after an error
   std::string trouble_;  // the last error, cleared when a round succeeds
   TimeMs scanned_ms_ = 0;
+  TimeMs taken_ms_ = 0;    // the source's writes before this time are copied or deferred
   TimeMs arrived_ms_ = 0;  // the target has all of the source's writes before this time
-  TimeMs written_ms_ = 0;  // when the last write was copied
+  TimeMs written_ms_ = 0;  // when the last write was copied or deferred
   TimeMs shown_ms_ = 0;
 };
 

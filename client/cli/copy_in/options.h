@@ -18,6 +18,7 @@ struct Options {
   bool only_scans = false;         // copy each key once, without following the source's writes
   bool refuse_unsupported = true;  // false: skip keys of unsupported types
   bool allow_evictions = false;    // go on even if the source evicts faster than before
+  bool ignores_limits = false;     // do not compare the data with the target's memory limits
   bool checks = true;              // compare both sides before finishing
   uint32_t sample_percent = 1;     // of the values that the check compares in a large database
   TimeMs patience_ms = 60'000;     // how long to keep retrying a failing server

@@ -9,6 +9,7 @@
 #include "redis_compat/migrate/redis_nodes.h"
 #include "store/base/hash.h"
 #include "store/base/log.h"
+#include "store/uv/uv_clock.h"
 
 namespace cloakroom::copy_in {
 namespace {
@@ -171,6 +172,15 @@ Result<Source::Databases> Source::ProbeDatabases(const PeerAddress& primary) {
   return found;
 }
 
+// A hosted service may omit that section of INFO.
+Result<std::map<uint32_t, uint64_t>> Source::DatabaseSizes(const PeerAddress& primary) {
+  TRY(auto sizes, ReportedSizes(primary));
+  if (!sizes.empty()) return sizes;
+  TRY(const Databases found, ProbeDatabases(primary));
+  for (const uint32_t db : found.used) sizes[db] = 0;
+  return sizes;
+}
+
 Result<PeerAddress> Source::RedirectedTo(const redisReply& reply, const Peer& sender) const {
   const std::string_view text = TextIn(reply);
   TRY(const PeerAddress address,
@@ -180,6 +190,17 @@ Result<PeerAddress> Source::RedirectedTo(const redisReply& reply, const Peer& se
 }
 
 Result<void> Source::Ask(uint32_t db, std::span<const Query> queries, TakeReply take) {
+  if (queries.empty()) return {};
+  UvClock clock;
+  const int64_t began_us = clock.MonotonicUs();
+  TRY_VOID(AskOwners(db, queries, take));
+  const int64_t elapsed_us = clock.MonotonicUs() - began_us;
+  latency_us_ = std::min(latency_us_, elapsed_us);
+  busy_us_ += elapsed_us - latency_us_;
+  return {};
+}
+
+Result<void> Source::AskOwners(uint32_t db, std::span<const Query> queries, TakeReply take) {
   struct Question {
     const Query* query;
     Peer* node;

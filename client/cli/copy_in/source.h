@@ -67,17 +67,25 @@ class Source {
   [[nodiscard]] Result<std::map<uint32_t, uint64_t>> ReportedSizes(const PeerAddress& primary);
   /// Finds a primary's databases that have keys by selecting each, without INFO.
   [[nodiscard]] Result<Databases> ProbeDatabases(const PeerAddress& primary);
+  /// Like ReportedSizes, but if INFO lists no database, returns those of ProbeDatabases with 0.
+  [[nodiscard]] Result<std::map<uint32_t, uint64_t>> DatabaseSizes(const PeerAddress& primary);
   /// Sends all queries at once to the owners of their keys, following redirects. Passes each reply
   /// for which IsAnswer holds to `take`.
   ///   errors  kNoAuth  another reply was a lasting error. The connections remain usable
   [[nodiscard]] Result<void> Ask(uint32_t db, std::span<const Query> queries, TakeReply take);
+  /// Returns how long Ask has waited since the last call, without the network's latency. This is
+  /// about the most that the source can have spent on those queries.
+  [[nodiscard]] int64_t TakeBusyUs() { return std::exchange(busy_us_, 0); }
 
  private:
   using AddressKey = std::pair<std::string, uint16_t>;
 
   [[nodiscard]] Result<void> DiscoverAt(const PeerAddress& address);
+  [[nodiscard]] Result<void> AskOwners(uint32_t db, std::span<const Query> queries, TakeReply take);
 
   const Endpoint endpoint_;
+  int64_t busy_us_ = 0;
+  int64_t latency_us_ = INT64_MAX;  // of the quickest Ask
   bool is_cluster_ = false;
   std::optional<TimeMs> skew_ms_;
   std::map<AddressKey, Peer> peers_;

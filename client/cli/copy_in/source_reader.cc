@@ -42,7 +42,6 @@ Result<std::string> SourceReader::Scan(const PeerAddress& primary, uint32_t db,
   return std::string(TextIn(*parts[0]));
 }
 
-/// Returns the approximate size of each value, or nullopt where the source does not tell.
 Result<SourceReader::Sizes> SourceReader::Measure(uint32_t db, std::span<const Query> queries) {
   Sizes sizes(queries.size());
   while (gauge_ != Gauge::kNone) {
@@ -68,6 +67,11 @@ Result<SourceReader::Sizes> SourceReader::Measure(uint32_t db, std::span<const Q
 Result<void> SourceReader::AskForValues(uint32_t db, std::span<const Query> queries,
                                         size_t bytes_max, TakeReply take) {
   TRY(const Sizes sizes, Measure(db, queries));
+  return AskInWindows(db, queries, sizes, bytes_max, take);
+}
+
+Result<void> SourceReader::AskInWindows(uint32_t db, std::span<const Query> queries,
+                                        const Sizes& sizes, size_t bytes_max, TakeReply take) {
   for (size_t next = 0; next < queries.size();) {
     TRY_VOID(Watch());
     const size_t window_bytes = load_.window_bytes();
@@ -122,7 +126,7 @@ Result<std::vector<SourceReader::Value>> SourceReader::Expiries(uint32_t db,
 // fetched again.
 Result<void> SourceReader::Fetch(uint32_t db, std::span<const std::string> keys, bool with_payloads,
                                  Visit visit) {
-  TRY(const std::vector<Value> values, Expiries(db, keys));
+  TRY(std::vector<Value> values, Expiries(db, keys));
   const int64_t asked_us = clock_.MonotonicUs();
   std::vector<Query> queries;
   for (size_t i = 0; i < keys.size(); ++i) {
@@ -131,10 +135,14 @@ Result<void> SourceReader::Fetch(uint32_t db, std::span<const std::string> keys,
     else
       TRY_VOID(visit(i, values[i]));
   }
-  return AskForValues(db, queries, SIZE_MAX, [&](size_t i, const redisReply& reply) {
+  TRY(const Sizes sizes, Measure(db, queries));
+  for (size_t i = 0; i < queries.size(); ++i)
+    values[queries[i].index].size_bytes = sizes[i].value_or(0);
+  return AskInWindows(db, queries, sizes, SIZE_MAX, [&](size_t i, const redisReply& reply) {
     Value value = values[i];
     value.exists = reply.type == REDIS_REPLY_STRING;
     value.payload = TextIn(reply);
+    value.size_bytes = std::max(value.size_bytes, value.payload.size());
     const int64_t elapsed_ms = (clock_.MonotonicUs() - asked_us) / 1000;
     if (!value.absolute && value.expiry_ms > 0)
       value.expiry_ms = std::max<int64_t>(value.expiry_ms - elapsed_ms, 1);

@@ -22,8 +22,10 @@ class SourceReader {
     int64_t expiry_ms = 0;     // the TTL argument of RESTORE
     bool absolute = false;     // whether that is a Unix time
     std::string_view payload;  // the reply to DUMP
+    size_t size_bytes = 0;     // of the payload, or of the value in the source's memory if larger
   };
   using Visit = FunctionRef<Result<void>(size_t index, const Value& value)>;
+  using Sizes = std::vector<std::optional<size_t>>;
 
   SourceReader(Source& source, bool allow_evictions, Wait wait)
       : source_(source), load_(allow_evictions, std::move(wait)) {}
@@ -39,6 +41,9 @@ class SourceReader {
   /// Calls `visit` with each key's current value.
   [[nodiscard]] Result<void> Fetch(uint32_t db, std::span<const std::string> keys,
                                    bool with_payloads, Visit visit);
+  /// Returns the approximate size of each query's key in the source, or nullopt if it does not
+  /// tell.
+  [[nodiscard]] Result<Sizes> Measure(uint32_t db, std::span<const Query> queries);
   /// Like Source::Ask, for queries that return their keys' values. Omits the queries whose values
   /// are known to exceed `bytes_max`.
   [[nodiscard]] Result<void> AskForValues(uint32_t db, std::span<const Query> queries,
@@ -47,9 +52,9 @@ class SourceReader {
  private:
   /// The command that tells the size of a value. The next one replaces it if it is refused.
   enum class Gauge : uint8_t { kMemoryUsage, kStrlen, kNone };
-  using Sizes = std::vector<std::optional<size_t>>;
 
-  [[nodiscard]] Result<Sizes> Measure(uint32_t db, std::span<const Query> queries);
+  [[nodiscard]] Result<void> AskInWindows(uint32_t db, std::span<const Query> queries,
+                                          const Sizes& sizes, size_t bytes_max, TakeReply take);
   [[nodiscard]] Result<std::vector<Value>> Expiries(uint32_t db, std::span<const std::string> keys);
 
   Source& source_;

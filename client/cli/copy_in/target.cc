@@ -1,8 +1,10 @@
 #include "client/cli/copy_in/target.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include "store/base/log.h"
+#include "store/base/position.h"
 
 namespace cloakroom::copy_in {
 
@@ -17,8 +19,8 @@ Result<void> Target::Greet(bool writes) {
     return Fail(Code::kInvalid,
                 "{} is the cluster-client-port of a node: use its main port instead", peer_.name());
   if (const auto policy = InfoField(info, "maxmemory_policy");
-      writes && InfoNumber(info, "maxmemory") > 0 && policy != "noeviction" &&
-      policy != "sessions-anonymous-first")
+      writes && InfoNumber(info, "maxmemory") + InfoNumber(info, "maxmemory_keys") > 0 &&
+      policy != "noeviction" && policy != "sessions-anonymous-first")
     Log(LogLevel::kWarning, "The target evicts keys if they do not fit (maxmemory-policy {})",
         policy);
   evicted_keys_ = InfoNumber(info, "evicted_keys");
@@ -58,15 +60,52 @@ Result<void> Target::DiscoverNodes() {
               peer_.name());
 }
 
+Endpoint Target::EndpointOf(const TargetView::Node& node) const {
+  Endpoint endpoint = first_;
+  endpoint.socket.clear();
+  endpoint.host = node.host;
+  endpoint.port = node.port;
+  return endpoint;
+}
+
+Target::DataNode Target::ReadDataNode(const TargetView::Node& node) {
+  Endpoint endpoint = EndpointOf(node);
+  endpoint.timeout = std::chrono::seconds(3);
+  Peer other(endpoint);
+  Peer& asked = node.id == view_->self ? peer_ : other;
+  return {other.name(), false, {}, asked.Text({"INFO", "memory"})};
+}
+
+Result<std::vector<Target::DataNode>> Target::ReadDataNodes() {
+  if (!view_) {
+    TRY(std::string memory, peer_.Text({"INFO", "memory"}));
+    return std::vector<DataNode>{{peer_.name(), true, {{0, kSlotCount - 1}}, std::move(memory)}};
+  }
+  TRY(const ReplyPtr ranges, peer_.Call({"CLUSTER", "SLOTS"}));
+  std::vector<DataNode> nodes;
+  for (const TargetView::Node& node : view_->nodes) {
+    // A range has its first and last slot, and then the host, port and long id of each node.
+    const auto is_node = [&node](const redisReply* each) {
+      return PartsOf(*each).size() > 2 && TextIn(*PartsOf(*each)[2]).starts_with(node.id);
+    };
+    std::optional<DataNode> found;
+    for (const redisReply* const range : PartsOf(*ranges)) {
+      const auto parts = PartsOf(*range);
+      if (parts.size() < 3 || std::ranges::none_of(parts, is_node)) continue;
+      if (!found) found = ReadDataNode(node);
+      found->is_primary = is_node(parts[2]);
+      found->slots.emplace_back(parts[0]->integer, parts[1]->integer);
+    }
+    if (found) nodes.push_back(*std::move(found));
+  }
+  return nodes;
+}
+
 Result<void> Target::Reconnect() {
   if (!view_ || (!peer_.failed() && DiscoverNodes())) return {};
   std::vector<Endpoint> endpoints;
-  for (const auto& [host, port] : view_->addresses) {
-    Endpoint& endpoint = endpoints.emplace_back(first_);
-    endpoint.socket.clear();
-    endpoint.host = host;
-    endpoint.port = port;
-  }
+  endpoints.reserve(view_->nodes.size() + 1);
+  for (const TargetView::Node& node : view_->nodes) endpoints.push_back(EndpointOf(node));
   endpoints.push_back(first_);
   // Try the previous node last, because it may respond even though it is partitioned from the
   // cluster.

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "client/cli/copy_in/peer.h"
 #include "client/cli/copy_in/target_view.h"
@@ -37,9 +38,22 @@ class Target {
   ///   errors  kUnavailable  another node must be used
   [[nodiscard]] Result<void> DiscoverNodes();
 
+  /// A node that holds the keys of some slots.
+  struct DataNode {
+    std::string name;
+    bool is_primary = true;
+    std::vector<std::pair<uint32_t, uint32_t>> slots;  // the first and last of each range
+    Result<std::string> memory;                        // that section of its INFO
+  };
+  /// Returns the primaries and their replicas. Connects to each, because INFO covers only one node.
+  [[nodiscard]] Result<std::vector<DataNode>> ReadDataNodes();
+
   [[nodiscard]] Peer& peer() { return peer_; }
 
  private:
+  [[nodiscard]] Endpoint EndpointOf(const TargetView::Node& node) const;
+  [[nodiscard]] DataNode ReadDataNode(const TargetView::Node& node);
+
   const Endpoint first_;
   const ReadTargetView read_view_;
   Peer peer_;

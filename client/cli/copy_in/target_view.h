@@ -3,7 +3,6 @@
 #include <cstddef>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "store/base/result.h"
@@ -12,9 +11,16 @@ namespace cloakroom::copy_in {
 
 /// The parts of the target's CLUSTER STATUS that `copy-in` needs.
 struct TargetView {
+  struct Node {
+    std::string id;
+    std::string host;
+    int port = 0;
+  };
+
   std::string cluster;  // the cluster id; empty if the node is not in a cluster
-  std::vector<std::pair<std::string, int>> addresses;  // the host and the port of each node
-  bool is_of_replica = false;                          // the reporting node is a replica
+  std::string self;     // the id of the reporting node
+  std::vector<Node> nodes;
+  bool is_of_replica = false;  // the reporting node is a replica
   size_t shards = 0;
   size_t replicated_shards = 0;  // shards with an in-sync replica
 };
