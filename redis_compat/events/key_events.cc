@@ -142,9 +142,9 @@ void KeyEvents::SessionChanged(std::string_view ns, const SessionHandle& handle,
 }
 
 void KeyEvents::LoginChanged(const LoginEvent& event) {
-  constexpr std::string_view kKinds[] = {"login", "reauth", "end", "check"};
+  constexpr std::string_view kKinds[] = {"login", "reauth", "end", "check", "impersonation"};
   if (audit_.is_open()) audit_.RecordLogin(event);
-  if (!publishes_logins_ || !event.is_published() || IsMuted()) return;
+  if (!publishes_logins_ || event.is_local() || IsMuted()) return;
   DCHECK(event.user.empty() == (event.kind == LoginEvent::Kind::kEndAll));
   std::string json = "{";
   AppendJsonMember(json, "event", kKinds[static_cast<size_t>(event.kind)]);

@@ -34,9 +34,9 @@ struct Actor {
   friend bool operator==(const Actor&, const Actor&) = default;
 };
 
-/// A login, password check or end of a user's session, the end of all sessions of a namespace, or
-/// an event that only the audit log has: an impersonation, the reuse of a rotated token, or the use
-/// of a device.
+/// A login, password check, impersonation or end of a user's session, the end of all sessions of a
+/// namespace, or an event that only the audit log has: the reuse of a rotated token, or the use of
+/// a device.
 struct LoginEvent {
   enum class Kind : uint8_t {
     kLogin,
@@ -61,8 +61,6 @@ struct LoginEvent {
   std::string_view acting_as{};  // the session's kActingAsMeta, or the one that it has just left
   const Actor* actor = nullptr;
 
-  /// Whether subscribers hear of it too.
-  [[nodiscard]] bool is_published() const { return kind <= Kind::kEndAll; }
   /// Whether a command reports it, on the node that runs the command. Ops report the others.
   [[nodiscard]] bool is_local() const { return kind >= Kind::kReuse; }
   [[nodiscard]] bool has_own_address() const { return kind >= Kind::kNewAddress; }

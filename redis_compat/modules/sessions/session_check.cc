@@ -78,7 +78,7 @@ Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
       return AwaitDeparture(ctx, found.key);
     TRY_VOID(AwaitDistinctMark(ctx, found.view));
     if (options.touch) touched.insert(found.key);
-    reply.Integer(AuthMark(found.view));
+    reply.Integer(AuthMark(ctx.keys.sessions(), found.view));
   }
   return TouchAll(ctx, touched);
 }

@@ -116,7 +116,7 @@ void WriteFullSession(const CommandContext& ctx, const OpenedSession& opened, co
   reply.NamedInteger("deadline", ctx.ToWall(opened.deadline));
   reply.NamedInteger("abs", ctx.ToWall(session.abs()));
   reply.NamedInteger("reauth", reauth ? 1 : 0);
-  if (options.mark) reply.NamedInteger("mark", AuthMark(session));
+  if (options.mark) reply.NamedInteger("mark", AuthMark(ctx.keys.sessions(), session));
   if (options.with_ttl) {
     const TimeLeft left = TimeLeftOf(ctx, opened);
     reply.NamedInteger("ttl", left.ttl);

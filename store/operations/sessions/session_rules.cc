@@ -4,6 +4,7 @@
 #include <set>
 
 #include "store/base/check.h"
+#include "store/base/hash.h"
 #include "store/base/inject_bug.h"
 #include "store/operations/sessions/device.h"
 #include "store/operations/sessions/logout_quota.h"
@@ -39,11 +40,14 @@ uint64_t AuthOffset(const SessionView& session) {
   return static_cast<uint64_t>(std::max<TimeMs>(session.auth_at - session.created + kSpanMsMax, 0));
 }
 
-int64_t AuthMark(const SessionView& session) {
+int64_t AuthMark(const SessionSpace& space, const SessionView& session) {
   constexpr uint64_t kPrime = (uint64_t{1} << 31) - 1;
   constexpr uint64_t kFactor = 1'583'458'089;
   const auto start_ms = static_cast<uint64_t>(session.abs_start - session.created);
-  return static_cast<int64_t>(1 + (start_ms % kPrime * kFactor + AuthOffset(session)) % kPrime);
+  uint64_t sum = start_ms % kPrime * kFactor + AuthOffset(session);
+  const auto acting_as = FindMeta(session, *space.NamespaceOf(session).names, kActingAsMeta);
+  if (acting_as && !acting_as->empty()) sum += 1 + HashBytes(*acting_as, 0) % (kPrime - 1);
+  return static_cast<int64_t>(1 + sum % kPrime);
 }
 
 SessionPutOp UnchangedPut(const SessionSpace& space, const SessionSpace::Found& found) {

@@ -312,6 +312,10 @@ uint32_t CountClientMeta(const SessionView& session, const FieldNames& names) {
 
 std::optional<std::string> FindMeta(const SessionView& session, const FieldNames& names,
                                     std::string_view name) {
+  // Most sessions lack the item, so look at the names before the values are decompressed.
+  uint32_t left = session.meta_count;
+  for (const char* at = session.names; left > 0 && names.Read(at) != name;) --left;
+  if (left == 0) return std::nullopt;
   std::optional<std::string> value;
   ForEachMeta(session, names, [&](const SessionItem& item) {
     if (item.name == name) value = item.value;

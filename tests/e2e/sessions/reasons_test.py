@@ -2,6 +2,8 @@
 """What the server tells an operator about a session: why it ended, whom it has impersonated, and
 whether its browser has missed a token."""
 
+import contextlib
+import json
 import typing
 import unittest
 
@@ -143,6 +145,21 @@ class Impersonation(InFolder):
             ("enter", "ana"), ("enter", "bob"), ("leave", "bob"), ("enter", "eve"),
             ("leave", "eve"), ("", "tom"), ("enter", "tom"), ("logout", "tom"), ("leave", "")])
         self.assertNotIn("sam@a.org", repr(lines))
+
+    def test_sockets_learn_of_it_from_the_mark_and_the_channel(self) -> None:
+        client = self.start()
+        subscriber = self.enterContext(contextlib.closing(self.server.connect()))
+        subscriber.call("SUBSCRIBE", "__sessions__:web")
+        _, token, _, handle, *_ = client.call("SESSION.CREATE", "web", "sam")
+        marks = []
+        for user in ("", "ana", "bob", ""):
+            client.call("SESSION.SET", token, "META", 1, "acting_as", user)
+            marks += client.call("SESSION.CHECK", "web", "USERS", 1, "sam", handle)
+            self.assertEqual(named(client.call("SESSION.GET", token, "MARK"))["mark"], marks[-1])
+        self.assertEqual((len(set(marks)), marks[0]), (3, marks[-1]))
+        events = [json.loads(subscriber.read()[2]) for _ in range(4)]
+        self.assertEqual([(each["event"], each["reason"]) for each in events[1:]],
+                         [("impersonation", reason) for reason in ("enter", "enter", "leave")])
 
     def test_logout_that_keeps_the_session_drops_the_label_and_the_impersonation(self) -> None:
         client = self.start()
