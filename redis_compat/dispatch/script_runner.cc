@@ -170,10 +170,11 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   if (!in_exec_) FreeMemory();
   if (std::optional<Error> refusal = Refusal(caller, call))
     return tl::unexpected(*std::move(refusal));
-  if (key_growth_.Stops(call.script, parts_.shard.budgets())) return tl::unexpected(KeysAreFull());
+  const MemoryBudgets& budgets = parts_.shard.budgets();
+  const bool has_margin = lacks_key_memory_ && FitsWorkerMargin(parts_.server, caller, budgets);
+  if (key_growth_.Stops(call.script, budgets) && !has_margin) return tl::unexpected(KeysAreFull());
   allows_oom_ = says.Has(Shebang::kAllowOom);
-  refuses_keys_ = lacks_key_memory_ && !allows_oom_ &&
-                  !FitsWorkerMargin(parts_.server, caller, parts_.shard.budgets());
+  refuses_keys_ = lacks_key_memory_ && !allows_oom_ && !has_margin;
   reads_only_ = call.reads_only || says.Has(Shebang::kNoWrites);
   revoked_users_.clear();
   writes_ = record_open_ = killed_ = calls_ = calls_secret_command_ = failed_ = false;

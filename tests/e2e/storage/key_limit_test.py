@@ -62,7 +62,8 @@ class KeyLimit(ReplicaCase):
 
     def test_workers_account_has_bounded_room_above_the_limit(self) -> None:
         store = "return redis.call('SET', KEYS[1], ARGV[1])"
-        for options, bound in (GUIDE, 7 * MIB), (("--maxmemory-keys", "4mb"), 8 * MIB):
+        larger = (*GUIDE, "--maxmemory", "22mb", "--maxmemory-keys", "4mb")
+        for options, bound in (larger, 10 * MIB), (("--maxmemory-keys", "4mb"), 8 * MIB):
             server, client = self.start(*options)
             worker = self.worker_of(server, client)
             self.fill_queue(client)
@@ -74,6 +75,9 @@ class KeyLimit(ReplicaCase):
             self.assertRegex(client.raw("EVAL", store, 1, "e", 1), REFUSAL)
             self.assertRegex(worker.raw("SET", "e", bytes(bound - 4 * MIB)), REFUSAL)
 
+            # More than the scripts of other accounts may add.
+            for number in range((bound - 5 * MIB) // 20_000):
+                worker.call("EVAL", store, 1, f"result:{number}", bytes(20_000))
             self.fill_queue(worker)
             self.assertAlmostEqual(figure(client, "used_memory_keys"), bound, delta=MIB / 16)
             replies = [worker.raw("EVAL", store, 1, number, result) for number in range(2)]
