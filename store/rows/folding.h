@@ -18,6 +18,10 @@ inline constexpr std::string_view kFoldedFields[] = {"email", "username"};
 /// Applies Unicode NFKC case folding, leaving characters unknown to this build unchanged.
 /// Returns nullopt if `text` is not UTF-8.
 [[nodiscard]] std::optional<std::string> FoldText(std::string_view text);
+/// Like FoldText, for a session's label. One that is not UTF-8 is compared as it is.
+[[nodiscard]] inline std::string FoldLabel(std::string_view label) {
+  return FoldText(label).value_or(std::string(label));
+}
 /// Like FoldText, but returns code points.
 [[nodiscard]] std::optional<std::u32string> FoldToCodePoints(std::string_view text);
 

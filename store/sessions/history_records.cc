@@ -1,5 +1,6 @@
 #include "store/sessions/history_records.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "store/base/coding.h"
@@ -14,6 +15,12 @@ namespace {
 constexpr size_t kRecordTreeBytes = 76;
 constexpr size_t kTokenTreeBytes = 23;  // index memory per rotated token
 constexpr size_t kRecordTableBytes = 12;
+
+// A user's hash is: slot (14) | unkeyed hash (22) | keyed hash (28). The first two parts order a
+// scan. The last keeps clients from forcing collisions.
+constexpr unsigned kKeyedHashBits = 28;
+constexpr unsigned kUnkeyedHashBits = 22;
+constexpr unsigned kUnusedCursorBits = Table::kSlotOfCursorShift - kUnkeyedHashBits;
 
 Position LocateRecord(const void* /*context*/, std::string_view key) {
   return PositionOfHash(MixBits(LoadInt<uint64_t>(key.data())));
@@ -89,7 +96,11 @@ HistoryRecords::Number HistoryRecords::After(Number number) const {
 }
 
 uint64_t HistoryRecords::UserHash(std::string_view ns, std::string_view user) const {
-  return HashBytes(user, HashBytes(ns, seed_));
+  const auto hash = [&](uint64_t seed, unsigned bits) {
+    return HashBytes(user, HashBytes(ns, seed)) >> (64 - bits);
+  };
+  const uint64_t place = uint64_t{SlotOf(user)} << kUnkeyedHashBits | hash(0, kUnkeyedHashBits);
+  return place << kKeyedHashBits | hash(seed_, kKeyedHashBits);
 }
 
 HistoryRecords::Found HistoryRecords::Matching(
@@ -126,6 +137,19 @@ void HistoryRecords::ForEachUser(
     }
     at = by_user_.upper_bound(place);
   }
+}
+
+uint64_t HistoryRecords::ScanByUser(uint64_t from, uint64_t end, size_t count,
+                                    VisitAt visit) const {
+  auto at = by_user_.lower_bound({from >> kUnusedCursorBits << kKeyedHashBits, 0});
+  for (uint64_t last = from, read = 0; at != by_user_.end(); ++at, ++read) {
+    const uint64_t position = at->first >> kKeyedHashBits << kUnusedCursorBits;
+    if (position >= end) break;
+    if (read >= count && position > last) return position;
+    visit(position, ViewEnded(At(at->second)));
+    last = std::max(last, position);
+  }
+  return end;
 }
 
 HistoryRecords::Expiry HistoryRecords::FirstToExpire(HistoryRank rank) const {

@@ -49,6 +49,11 @@ class HistoryRecords {
   [[nodiscard]] Found OfToken(const SessionKey& token) const;
   /// Visits each user who has records, at least once. `visit` may change the user's records.
   void ForEachUser(FunctionRef<void(std::string_view ns, std::string_view user)> visit) const;
+  /// Visits about `count` records whose positions are in [from, end), and returns the position at
+  /// which to continue, or `end`. A position has the form of a Table cursor, and begins with the
+  /// user's slot. It depends only on the namespace and user, so it is the same on all nodes.
+  using VisitAt = FunctionRef<void(uint64_t position, const EndedSession& record)>;
+  uint64_t ScanByUser(uint64_t from, uint64_t end, size_t count, VisitAt visit) const;
 
   using Expiry = std::pair<TimeMs, Number>;
   /// The record of `rank` that expires first, or {kNoDeadline, 0}.

@@ -48,6 +48,11 @@ class SessionHistory {
   void ForEachOfToken(const SessionKey& token, Visit visit) const;
   /// Visits some records and returns the next cursor. A scan begins and ends at 0.
   uint64_t Scan(uint64_t cursor, Visit visit) const;
+  /// See HistoryRecords::ScanByUser. The records are as stored, without the effect of Shorten.
+  uint64_t ScanByUser(uint64_t from, uint64_t end, size_t count,
+                      HistoryRecords::VisitAt visit) const {
+    return records_.ScanByUser(from, end, count, visit);
+  }
 
   /// Adds a record, which replaces one with the same user and handle, and then calls Trim.
   void Add(std::string_view record, size_t records_max);

@@ -149,6 +149,7 @@ struct Values : Options... {
     if (Has<Seen>() && (Has<Brief>() || Has<Joined>()))
       return "SEEN cannot be used with BRIEF or JOINED";
     if (Has<NoGrace>() && Has<Follow>()) return "NOGRACE and FOLLOW cannot be used together";
+    if (Has<Ended>() && Has<Logins>()) return "ENDED and LOGINS cannot be used together";
     if (Has<To>() && Has<Peek>()) return "TO and PEEK cannot be used together";
     if (Has<All>() && (Has<Handles>() || Has<Handle>()))
       return "ALL and HANDLE cannot be used together";

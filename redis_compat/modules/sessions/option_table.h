@@ -146,6 +146,9 @@ enum class Joint : uint8_t { kOptional, kRequired, kOr, kAnd, kAndMaybe };
   X(Ip, ip, Text("IP range", kShown))                                                 \
   X(Before, before, UnixTime("BEFORE unix-time-milliseconds"))                        \
   X(Agent, agent, Text("AGENT pattern", kShown))                                      \
+  X(Label, label, Text("LABEL text", kHidesAllThatFollows))                           \
+  X(Ended, ended, Flag("ENDED"))                                                      \
+  X(Logins, logins, Flag("LOGINS"))                                                   \
   X(WithCut, with_cut, Flag("WITHCUT"))                                               \
   X(Device, device_cookie, Text("DEVICE cookie", kHidden))                            \
   X(ReportOnly, report_only, Flag("REPORTONLY"))                                      \

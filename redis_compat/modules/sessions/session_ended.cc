@@ -13,7 +13,6 @@
 #include "store/sessions/ended_sessions.h"
 
 namespace cloakroom {
-namespace {
 
 void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& reply) {
   std::vector<std::string_view> args;
@@ -39,6 +38,8 @@ void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& re
   WriteDevice(ctx, device, record.created, reply);
   if (!revoker.detail.empty()) reply.Pair("detail", revoker.detail);
 }
+
+namespace {
 
 /// The newest history record of `token` that the client may see. With NS, `token` may also be an
 /// id from SESSION.SAVE that is stored under a key of the namespace's own.

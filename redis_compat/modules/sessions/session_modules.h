@@ -83,6 +83,8 @@ bool FindCheckedUsers(Args args, std::vector<size_t>& keys);
 Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionExplain(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply);
+/// Writes the map of a history record.
+void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& reply);
 
 // session_footprints.cc: see CommandSpec::footprint
 Footprint SessionCreateFootprint(Args args, const FootprintContext& context);

@@ -1,10 +1,10 @@
 #include "redis_compat/modules/sessions/session_routing.h"
 
+#include <absl/container/flat_hash_set.h>
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <functional>
-#include <set>
 
 #include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/command_info.h"
@@ -15,6 +15,7 @@
 #include "store/base/number.h"
 #include "store/cluster/topology/features.h"
 #include "store/op/session_policy.h"
+#include "store/operations/sessions/token.h"
 
 namespace cloakroom {
 namespace {
@@ -43,13 +44,19 @@ ReplyToken PropertyOf(std::string_view session, std::string_view name) {
   return {};
 }
 
+/// The handle of a session's map, or the first of the five joined items of SESSION.SCAN ... LOGINS.
+std::string_view HandleIn(std::string_view session) {
+  std::string_view rest = session;
+  const ReplyToken first = TakeReplyToken(rest);
+  if (first.kind == ReplyKind::kString) return first.text.substr(1, kHandleChars);
+  return first.number == 5 ? FirstToken(rest).text : PropertyOf(session, "handle").text;
+}
+
 /// Keeps only the first copy of each session, because two shards may both report a session in
 /// transit.
 void DropRepeatedSessions(EncodedSessions& sessions) {
-  std::set<std::string_view> handles;
-  std::erase_if(sessions, [&](std::string_view session) {
-    return !handles.insert(PropertyOf(session, "handle").text).second;
-  });
+  absl::flat_hash_set<std::string_view> handles(sessions.size());
+  std::erase_if(sessions, [&](auto session) { return !handles.insert(HandleIn(session)).second; });
 }
 
 void SortNewestFirst(EncodedSessions& sessions, std::string_view time) {
@@ -140,7 +147,13 @@ std::string MergeListed(const ShardReplies& replies) {
 // Routing for SESSION.SCAN and SESSION.REVOKEMATCH.
 
 bool ScanIsScattered(const Topology& topology, Args args) {
-  return SessionsAreScattered(topology, args) && AllSupport(topology, Feature::kScanByUser) &&
+  const auto reads_history = [args] {
+    const auto options = opt::SessionScan::Parse(args);
+    return options && options->ended;
+  };
+  const bool is_scattered = SessionsAreScattered(topology, args) ||
+                            (HistoryIsScattered(topology, args) && reads_history());
+  return is_scattered && AllSupport(topology, Feature::kScanByUser) &&
          !InjectBug(Bug::kScansByToken);
 }
 
@@ -153,8 +166,9 @@ bool ScansAllShards(Args args) {
 // page.
 std::string MergeScanned(const ShardReplies& replies) {
   int64_t end = INT64_MAX;
+  std::vector<std::vector<std::string_view>> pages;
   for (const ShardReply& reply : replies.all) {
-    const std::vector<std::string_view> page = EncodedElements(reply.bytes);
+    const std::vector<std::string_view>& page = pages.emplace_back(EncodedElements(reply.bytes));
     int64_t cursor = 0;
     // A shard that owns all slots replies without scan positions, and its page needs no merging.
     if (page.size() != 3 || !ParseInteger(FirstToken(page[0]).text, cursor))
@@ -162,8 +176,7 @@ std::string MergeScanned(const ShardReplies& replies) {
     if (cursor != 0) end = std::min(end, cursor);
   }
   EncodedSessions sessions;
-  for (const ShardReply& reply : replies.all) {
-    const std::vector<std::string_view> page = EncodedElements(reply.bytes);
+  for (const std::vector<std::string_view>& page : pages) {
     const std::vector<std::string_view> positions = EncodedElements(page[1]);
     const EncodedSessions its = EncodedElements(page[2]);
     for (size_t i = 0; i < std::min(its.size(), positions.size()); ++i)

@@ -169,6 +169,19 @@ Result<void> AwaitRecordingUse(CommandContext& ctx) {
               "TRYAGAIN The first use of this token is a write, which is not possible now");
 }
 
+Result<void> AwaitHistoryRecords(CommandContext& ctx) {
+  // On a busy server some session is always just expiring, so allow the sweep a little lag.
+  constexpr TimeMs kSweepLagMs = 100;
+  constexpr TimeMs kSweepWaitMaxMs = 3000;
+  const SessionSpace& space = ctx.keys.sessions();
+  const TimeMs due = space.table().NextDue();
+  const bool lags = space.IsFreeingRevoked() || (due != kNoDeadline && due + kSweepLagMs < ctx.now);
+  if (!lags || ctx.client.multi.in_exec || ctx.shard.following()) return {};
+  TRY(const bool may_wait, MayWaitUpTo(ctx, kSweepWaitMaxMs));
+  if (may_wait) return ctx.RetryAfter(1);
+  return Fail(Code::kVerbatim, "TRYAGAIN Many sessions are still being added to the history");
+}
+
 std::optional<bool> HasArrivedElsewhere(CommandContext& ctx, const SessionKey& key, bool asks) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins == nullptr || logins->idle() || ctx.client.multi.in_exec) return false;

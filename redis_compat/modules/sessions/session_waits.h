@@ -63,6 +63,11 @@ namespace cloakroom {
 /// further check within it would not change the AuthMark.
 [[nodiscard]] Result<void> AwaitDistinctMark(CommandContext& ctx, const SessionView& session);
 
+/// Waits until the sessions that ended a while ago are freed, and so have their history records.
+/// A transaction, a script and a replica do not wait.
+///   errors  kVerbatim  TRYAGAIN
+[[nodiscard]] Result<void> AwaitHistoryRecords(CommandContext& ctx);
+
 /// Waits until a read may write, which it must for a token's first use. Only a pause is awaited.
 ///   errors  kVerbatim  READONLY, TRYAGAIN
 [[nodiscard]] Result<void> AwaitRecordingUse(CommandContext& ctx);

@@ -64,6 +64,7 @@ enum class Feature : uint8_t {
   kStandbyWaits = 13,       // migrations wait for standbys, whose lag the topology records
   kTimedOutDevices = 13,    // they give way to a login in another shard; SESSION.FORGET ... KEEP
   kRevocationReasons = 13,  // the detail of a Revoker
+  kOperatorScans = 13,      // SINCE, LABEL, ENDED and LOGINS in the scans of sessions
 };
 
 /// The first release that has `feature`.

@@ -45,8 +45,14 @@ class SessionScanner {
   static constexpr uint64_t kEnd = uint64_t{kSlotCount} << kSlotShift;
 
   SessionScanner(const SessionSpace& space, const Namespace& ns, ScanScope scope, size_t count,
-                 TimeMs now, SlotSearch& search)
-      : space_(space), ns_(ns), scope_(scope), count_(count), now_(now), search_(search) {}
+                 TimeMs now, SlotSearch& search, bool only_logins)
+      : space_(space),
+        ns_(ns),
+        scope_(scope),
+        count_(count),
+        now_(now),
+        search_(search),
+        only_logins_(only_logins) {}
 
   /// Lists some sessions of one slot, starting at position `at`. Returns the next position.
   uint64_t Step(uint64_t at) {
@@ -54,7 +60,9 @@ class SessionScanner {
     const uint64_t slot_at = at >> kSlotShift << kSlotShift;
     return at - slot_at < kUsersAt ? ByToken(at, slot_at + kUsersAt) : ByUser(at, slot_at);
   }
-  [[nodiscard]] bool is_full() const { return listed_.size() >= count_ || read_ >= kReadMax; }
+  [[nodiscard]] bool is_full() const {
+    return listed_.size() >= count_ || read_ >= (only_logins_ ? count_ : kReadMax);
+  }
   [[nodiscard]] std::vector<ScanPage::Session> Take() { return std::move(listed_); }
 
  private:
@@ -75,7 +83,7 @@ class SessionScanner {
   }
   [[nodiscard]] bool IsListed(const Entry& entry, const SessionView& session) const {
     return session.ns == ns_.id && space_.Owns(SessionKey::FromBytes(session.key).slot()) &&
-           !space_.EndOf(entry, session, now_);
+           !(only_logins_ && session.anonymous()) && !space_.EndOf(entry, session, now_);
   }
   static uint64_t PositionOf(uint64_t prefix) {
     return prefix >> 50 << kSlotShift | (prefix >> kPrefixShift & (kUsersAt - 1));
@@ -107,8 +115,8 @@ class SessionScanner {
   }
 
   uint64_t ByToken(uint64_t at, uint64_t users_at) {
-    if (ns_.counts.anonymous == 0 && (scope_ != ScanScope::kOwnRun || ns_.scattered == 0))
-      return users_at;
+    const bool lists_anonymous = !only_logins_ && ns_.counts.anonymous != 0;
+    if (!lists_anonymous && (scope_ != ScanScope::kOwnRun || ns_.scattered == 0)) return users_at;
     if (at >= segment_end_) {
       static const SlotSet kAll = SlotSet().set();
       segment_.clear();
@@ -252,6 +260,7 @@ class SessionScanner {
   size_t count_;
   const TimeMs now_;
   SlotSearch& search_;
+  const bool only_logins_;
   Found listed_;
   size_t read_ = 0;           // the number of entries read
   Found segment_;             // the sessions in the segment that ByToken read last
@@ -261,7 +270,8 @@ class SessionScanner {
 }  // namespace
 
 ScanPage ScanSessions(const SessionSpace& space, std::string_view ns, ScanScope scope,
-                      uint64_t cursor, size_t count, TimeMs now, SlotSearch& search) {
+                      uint64_t cursor, size_t count, TimeMs now, SlotSearch& search,
+                      bool only_logins) {
   const auto goes_on = [&] {
     return cursor < SessionScanner::kEnd &&
            (scope != ScanScope::kOwnRun ||
@@ -277,7 +287,7 @@ ScanPage ScanSessions(const SessionSpace& space, std::string_view ns, ScanScope 
                 ? Table::CursorAfterRun(*space.own_slots(), cursor)
                 : 0,
             {}};
-  SessionScanner scanner(space, *found, scope, count, now, search);
+  SessionScanner scanner(space, *found, scope, count, now, search, only_logins);
   while (goes_on() && !scanner.is_full()) cursor = scanner.Step(cursor);
   return {cursor < SessionScanner::kEnd ? cursor : 0, scanner.Take()};
 }

@@ -63,10 +63,13 @@ struct SlotSearch {
 /// below 2^53, and begins with a slot. The position of a user's session depends only on its
 /// user and handle, so no rotation hides it from a scan. With kOwnRun, this holds only within
 /// the user's slot.
-///   search  if in progress afterwards, discard the page and call again with the same arguments
-///   cost    O(count) for each call
+///   search       if in progress afterwards, discard the page and repeat the call
+///   only_logins  leaves out anonymous sessions, and ends the page after about `count` entries are
+///                read, even if they belong to other namespaces
+///   cost         O(count) for each call
 [[nodiscard]] ScanPage ScanSessions(const SessionSpace& space, std::string_view ns, ScanScope scope,
-                                    uint64_t cursor, size_t count, TimeMs now, SlotSearch& search);
+                                    uint64_t cursor, size_t count, TimeMs now, SlotSearch& search,
+                                    bool only_logins = false);
 
 /// The result of resolving a token among a user's sessions. `live` is unset if none matches. A
 /// rotated token counts as reuse, and if that ends its session (see session.h), `ended` is set.
