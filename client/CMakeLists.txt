@@ -6,7 +6,8 @@ endif()
 # The work of `cloakroom-cli table`, `copy-in`, `sessions` and `audit`, which go through millions of rows.
 file(GLOB tables CONFIGURE_DEPENDS cli/table/*.cc cli/table/file/*.cc cli/copy_in/*.cc
      cli/incident/*.cc cli/format/*.cc cli/connection/*.cc cli/shell/reply_text.cc
-     cli/shell/session_tables.cc cli/shell/user_names.cc cli/shell/user_tables.cc)
+     cli/shell/session_tables.cc cli/shell/user_labels.cc cli/shell/user_names.cc
+     cli/shell/user_tables.cc)
 cloakroom_library(cloakroom_tables server ${tables})
 # What is not inlined, the linker takes from the unoptimized rest of the tool.
 target_compile_options(cloakroom_tables PRIVATE ${warm} ${server_options}

@@ -35,17 +35,19 @@ import shard_rows
 import shop_rows
 import site_rows
 import spring_rows
+import summary_rows
 import throughput_rows
 import tls_rows
 import user_rows
 import web_rows
 from context import Context
+from logins import rows as login_rows
 
 # A file of rows for each kind of question.
 ROW_FILES = [command_rows, collection_rows, script_rows, large_rows, throughput_rows, express_rows,
-             web_rows, spring_rows, tls_rows, memory_rows, pack_rows, pause_rows, durability_rows,
-             replication_rows, cluster_rows, shard_rows, scale_rows, id_rows, user_rows,
-             friend_rows, shop_rows, site_rows]
+             web_rows, spring_rows, tls_rows, memory_rows, login_rows, pack_rows, pause_rows,
+             durability_rows, replication_rows, cluster_rows, shard_rows, summary_rows, scale_rows,
+             id_rows, user_rows, friend_rows, shop_rows, site_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 3
 # The page compares with both of these, in this version or a later one.

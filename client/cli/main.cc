@@ -40,7 +40,7 @@ constexpr const char* kToolHelp =
 command it opens a prompt, or runs the lines of standard input.
 
 Commands of the tool itself, each with its own --help:
-  sessions              List or end sessions by user, address, age or device
+  sessions              List, end or sum up sessions by user, address, age or device
   users                 List, search, show, block or erase users
   access                List or reset all that has access to a server or cluster
   audit                 Merge and search the audit logs of nodes

@@ -335,7 +335,7 @@ void PrintWhere(const LocalClusterOptions& options) {
   fmt::print("To restart nodes that have ended: kill -USR1 {}\n", getpid());
   const std::string tool = fmt::format("  {} -p {}", program_invocation_name, options.port);
   fmt::print("\nTry next, in another terminal:\n{}",
-             TextTable({{tool + " SESSION.CREATE web ana", "# log a user in"},
+             TableText({{tool + " SESSION.CREATE web ana", "# log a user in"},
                         {tool + " sessions list web ana", "# her devices"},
                         {tool + " cluster status", "# nodes and shards"},
                         {tool + " console", "# all in a browser"},

@@ -124,7 +124,7 @@ std::string ShardTable(const ClusterReport& report) {
       rows.back().insert(rows.back().end(),
                          {std::to_string(shard.friend_slots), HoldingsOf(shard)});
   }
-  return TextTable(rows);
+  return TableText(rows);
 }
 
 void AddOwnerRows(std::vector<TextRow>& rows, const std::string& prefix, const Json& owner) {
@@ -219,7 +219,7 @@ std::string ClusterTables(const ClusterReport& report) {
       for (size_t i = 0; i < report.nodes.size(); ++i)
         rows[i + 1].emplace_back(report.nodes[i].reads ? "yes" : "-");
     }
-    text += TextTable(rows);
+    text += TableText(rows);
     if (!report.shards.empty()) text += "\n" + ShardTable(report);
   }
   if (report.slots_to_move > 0)
@@ -231,7 +231,7 @@ std::string ClusterTables(const ClusterReport& report) {
     std::vector<TextRow> rows = {{"a second shard would refuse", "calls", "remedy"}};
     for (const ClusterReport::Refusal& each : report.refusals)
       rows.push_back({each.command, std::to_string(each.calls), each.remedy});
-    text += "\n" + TextTable(rows);
+    text += "\n" + TableText(rows);
   }
   if (!text.empty() && !report.warnings.empty()) text += "\n";
   for (const std::string& warning : report.warnings) text += "warning: " + warning + "\n";
@@ -255,7 +255,7 @@ std::string LocationText(std::string_view reply) {
              Member(node, "shard") == shard ? "" : "; balancing placed the slot elsewhere")});
   if (const Json friends = Member(location, "friends"); Member(friends, "shard") != shard)
     AddOwnerRows(rows, "friendships: ", friends);
-  return TextTable(rows);
+  return TableText(rows);
 }
 
 std::string PlanText(std::string_view reply) {
@@ -272,12 +272,12 @@ std::string PlanText(std::string_view reply) {
   std::vector<TextRow> rows = {{"shard", "slots now", "slots after"}};
   for (const Json& shard : Member(plan, "shards"))
     rows.push_back({cell(shard, "id"), cell(shard, "slots"), cell(shard, "slots_after")});
-  text += TextTable(rows);
+  text += TableText(rows);
   rows = {{"from", "to", "slots"}};
   for (const Json& move : Member(plan, "moves"))
     rows.push_back({cell(move, "from"), cell(move, "to"),
                     cell(move, "slots") + (Flag(move, "friends") ? " friend slots" : "")});
-  if (rows.size() > 1) text += "\n" + TextTable(rows);
+  if (rows.size() > 1) text += "\n" + TableText(rows);
   for (const Json& warning : Member(plan, "warnings"))
     if (warning.is_string()) text += "\nwarning: " + warning.get<std::string>() + "\n";
   return text;

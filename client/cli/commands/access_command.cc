@@ -46,7 +46,7 @@ struct AccessReport {
           entry[3]});
       for (std::string& cell : row) cell = cell.empty() ? "-" : PrintableText(cell);
     }
-    return entries.empty() ? "" : TextTable(rows);
+    return entries.empty() ? "" : TableText(rows);
   }
 
   [[nodiscard]] std::string Json() const {

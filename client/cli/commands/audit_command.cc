@@ -30,7 +30,9 @@ void AddAuditConditions(CLI::App& app, incident::AuditQuery& query) {
     };
     app.add_option_function<std::string>(name, parse, help)->type_name("TIME");
   };
-  add_name("--user", query.user, "Only this user, by id, and commands that ended all sessions");
+  add_name(
+      "--user", query.user,
+      "Only this user, by id, sessions that act as the user, and commands that ended all sessions");
   add_name("--namespace", query.ns, "Only this namespace");
   add_name("--account", query.account, "Only what this account has caused");
   const auto parse_range = [&query](const std::string& text) {
@@ -72,7 +74,7 @@ int RunAuditCommand(const std::vector<std::string>& args, bool json) {
   const bool is_terminal = isatty(STDOUT_FILENO) != 0;
   bool has_user = false;
   const auto print = [&](const incident::AuditRecord& record) {
-    has_user = has_user || (query.user && record["user"] == *query.user);
+    has_user = has_user || (query.user && record.Concerns(*query.user));
     std::string line = !json         ? record.Text()
                        : is_terminal ? WithPrintableJson(record.json())
                                      : record.json();

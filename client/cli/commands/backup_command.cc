@@ -54,7 +54,7 @@ Result<void> RunBackupCreate(const Endpoint& endpoint, const std::string& direct
   };
   TRY(const backups::Backup backup,
       backups::CreateBackup(endpoint, directory, Progress::kLookEachMs, show));
-  progress.Say(TextTable({BackupHeadings(), BackupRow(backup, {})}) + "\nsaved in " + backup.path,
+  progress.Say(TableText({BackupHeadings(), BackupRow(backup, {})}) + "\nsaved in " + backup.path,
                stdout);
   std::fflush(stdout);
   if (const Result<std::string> recorded = ReportBackup(endpoint); !recorded)
@@ -69,14 +69,14 @@ Result<void> RunBackupList(const std::string& directory, backups::Depth depth) {
   std::vector<TextRow> rows = {BackupHeadings()};
   for (const backups::Backup& backup : all)
     rows.push_back(BackupRow(backup, VerifyBackup(backup, depth)));
-  fmt::print("{}", all.empty() ? "no backups in " + directory + '\n' : TextTable(rows));
+  fmt::print("{}", all.empty() ? "no backups in " + directory + '\n' : TableText(rows));
   return {};
 }
 
 Result<void> RunBackupVerify(const std::string& path) {
   TRY(const backups::Backup backup, backups::FindBackup(path));
   const Result<void> intact = VerifyBackup(backup);
-  fmt::print("{}", TextTable({BackupHeadings(), BackupRow(backup, intact)}));
+  fmt::print("{}", TableText({BackupHeadings(), BackupRow(backup, intact)}));
   std::fflush(stdout);
   if (!intact) return Fail(Code::kDamaged, "{} is damaged", PrintableText(backup.path));
   return {};

@@ -22,9 +22,10 @@ void AddBlockCommands(CLI::App& app, incident::BlockRequest& request, Dialog& di
   };
   CLI::App* const block = add("block", "End a user's sessions, and refuse further logins");
   for (CLI::App* const command : {block, add("unblock", "Let a blocked user log in again")}) {
-    command->add_option("USER", request.name, "The id, email or username")->required();
+    command->add_option("USER", request.name, "The id, email, username or label")->required();
     command->add_flag("--id", request.is_id, "USER is an id: do not look it up");
   }
+  block->footer("Sessions that act as the user remain. `sessions revoke --acting-as` ends them.");
   add("blocked", "Print the blocked users of a namespace");
   const auto parse_span = [&request](const std::string& text) {
     const Result<TimeMs> span = incident::ParseTypedSpan(text);
@@ -42,8 +43,8 @@ void AddBlockCommands(CLI::App& app, incident::BlockRequest& request, Dialog& di
 Result<std::string> RunBlockCommand(Conversation& server, const std::string& name,
                                     const incident::BlockRequest& request, Dialog& dialog) {
   TRY(incident::Retrier retrier, dialog.MakeRetrier(server));
-  if (name == "blocked") return ListBlocks(retrier, request);
   UserNames names(server, request.ns, [&](const std::string& message) { dialog.Warn(message); });
+  if (name == "blocked") return ListBlocks(retrier, names, request);
   return name == "block" ? BlockUser(retrier, names, request)
                          : UnblockUser(retrier, names, request);
 }
@@ -56,20 +57,23 @@ int RunUsersCommand(Conversation& server, const std::vector<std::string>& args, 
   incident::BlockRequest block;
   request.json = block.json = json;
   bool is_confirmed = isatty(STDIN_FILENO) == 0;
-  CLI::App app("Lists, shows, erases and blocks users.", "cloakroom-cli [OPTIONS] users");
+  CLI::App app("Lists, finds, shows, erases and blocks users.", "cloakroom-cli [OPTIONS] users");
   app.set_help_flag("--help", "Print this help and exit");
   app.require_subcommand(0, 1);
   CLI::App* const list =
       app.add_subcommand("list", "Print the users of a namespace, or search them");
+  CLI::App* const find =
+      app.add_subcommand("find", "Search the labels of sessions and of the history");
   CLI::App* const show = app.add_subcommand("show", "Print the fields of a user");
   CLI::App* const erase =
       app.add_subcommand("erase", "Remove a user's record, sessions, history and friendships");
-  for (CLI::App* const command : {list, show, erase}) {
+  for (CLI::App* const command : {list, find, show, erase}) {
     command->add_option("NS", request.ns, "The namespace of the application")->required();
     command->add_flag("--json", request.json, "Print JSON");
   }
+  find->add_option("TEXT", request.search, "A part of the label, in any case")->required();
   list->add_option("--search", request.search,
-                   "Only users with this text in a column, ignoring case")
+                   "Only users with this text in a column, ignoring case; for labels, see `find`")
       ->type_name("TEXT");
   list->add_option("--fields", request.fields, "The columns; default: email,username,name")
       ->type_name("NAME,...")
@@ -77,7 +81,7 @@ int RunUsersCommand(Conversation& server, const std::vector<std::string>& args, 
       ->allow_extra_args(false);
   list->add_option("--limit", request.limit, "Stop after this many users")
       ->check(CLI::Range(1, INT32_MAX));
-  show->add_option("USER", request.id, "The id, email or username")->required();
+  show->add_option("USER", request.id, "The id, email, username or label")->required();
   show->add_flag("--reveal", request.reveals, "Also print fields that look like secrets");
   erase->add_option("ID", request.id, "The user's id")->required();
   erase->add_flag("--yes", is_confirmed, "Do not ask for confirmation");
@@ -85,8 +89,10 @@ int RunUsersCommand(Conversation& server, const std::vector<std::string>& args, 
   if (const auto code = ParseArguments(app, args)) return *code;
   if (app.get_subcommands().empty())
     return dialog.Misused(
-        "expected list, show, erase, block, unblock or blocked. See users --help");
+        "expected list, find, show, erase, block, unblock or blocked. See users --help");
   if (list->parsed()) return dialog.Finish(ListUserRows(server, request));
+  const auto warn = [&dialog](const std::string& message) { dialog.Warn(message); };
+  if (find->parsed()) return dialog.Finish(FindLabelledUsers(server, request, warn));
   if (show->parsed()) return dialog.Finish(ShowUserRow(server, request));
   if (!erase->parsed())
     return dialog.Finish(

@@ -22,6 +22,11 @@ Endpoint LoggedIn(Endpoint endpoint, const Conversation::ArgList& auth) {
 
 }  // namespace
 
+bool IsUnsupported(std::string_view error) {
+  return error.find("ERR unknown option '") != error.npos ||
+         error.find(" on all nodes: upgrade ") != error.npos;
+}
+
 bool IsEndless(const Conversation::ArgList& args) {
   const std::string name = absl::AsciiStrToLower(args[0]);
   return name == "subscribe" || name == "psubscribe" || name == "ssubscribe" || name == "monitor";

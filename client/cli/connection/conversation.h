@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -66,6 +67,9 @@ class Conversation {
   bool wants_resp3_;
   std::optional<Open> open_;
 };
+
+/// Whether an error reply says that a node is too old for an option of the command.
+[[nodiscard]] bool IsUnsupported(std::string_view error);
 
 /// Whether the command produces an endless stream of replies.
 [[nodiscard]] bool IsEndless(const Conversation::ArgList& args);

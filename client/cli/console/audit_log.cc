@@ -40,8 +40,8 @@ std::string Redacted(const ArgList& args) {
     const bool has_pairs = IsOneOf(option, {"FIELDS", "META"});
     const bool is_list = has_pairs || IsOneOf(option, {"DEL", "HANDLE"});
     uint64_t number = 0;
-    if ((is_list || IsOneOf(option, {"IFVER", "FOR", "BEFORE", "CURSOR", "COUNT"})) && has_value &&
-        absl::SimpleAtoi(args[at++], &number)) {
+    if ((is_list || IsOneOf(option, {"IFVER", "FOR", "BEFORE", "SINCE", "CURSOR", "COUNT"})) &&
+        has_value && absl::SimpleAtoi(args[at++], &number)) {
       text += fmt::format(" {} {}", option, number);
       for (; is_list && number > 0 && at < args.size(); --number, at += has_pairs ? 2 : 1)
         text += ' ' + InQuotes(args[at]);

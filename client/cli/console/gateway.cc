@@ -77,11 +77,38 @@ std::string JsonOf(const redisReply& reply, bool is_meta = false) {
   return JsonArray(elements);
 }
 
-std::string JsonOf(const std::vector<Nodes::Answer>& answers) {
+std::string JsonOf(const ReplyTree& reply) {
+  if (reply.kind == ReplyKind::kInteger) return reply.text;
+  if (reply.is_error()) return R"({"error":)" + JsonOf(reply.text) + '}';
+  if (!reply.is_aggregate()) return JsonOf(reply.text);
+  ArgList elements;
+  for (const ReplyTree& element : reply.elements) elements.push_back(JsonOf(element));
+  return JsonArray(elements);
+}
+
+/// Converts the reply of SLOWLOG GET, keeping only the name of each command. Its arguments may be
+/// the key and data of a session that a Redis library stores.
+std::string SlowLogJson(const redisReply& reply) {
+  constexpr size_t kCommandAt = 3;
+  if (reply.type != REDIS_REPLY_ARRAY) return JsonOf(reply);
+  ArgList entries;
+  for (const redisReply* const entry : PartsOf(reply)) {
+    ArgList parts;
+    for (const redisReply* const part : PartsOf(*entry))
+      parts.push_back(
+          JsonOf(parts.size() == kCommandAt && part->elements > 0 ? *part->element[0] : *part));
+    entries.push_back(JsonArray(parts));
+  }
+  return JsonArray(entries);
+}
+
+std::string JsonOf(const Commands& commands, const std::vector<Nodes::Answer>& answers) {
   ArgList nodes;
   for (const Nodes::Answer& answer : answers) {
     ArgList replies;
-    for (const ReplyPtr& reply : answer.replies) replies.push_back(JsonOf(*reply));
+    for (const ReplyPtr& reply : answer.replies)
+      replies.push_back(commands[replies.size()][0] == "SLOWLOG" ? SlowLogJson(*reply)
+                                                                 : JsonOf(*reply));
     nodes.push_back(JsonArray(replies));
   }
   return JsonArray(nodes);
@@ -107,6 +134,7 @@ void Gateway::Handle(const HttpRequest& request, const RespondHttp& respond) {
   const std::string ticket(request.Field("authorization"));
   if (request.path == "/api/any" || request.path == "/api/each")
     return PassOn(request, ticket, respond);
+  if (request.path == "/api/summary") return Summarize(request, ticket, respond);
   if (request.path != "/api/logout") return respond(Page(request));
   logins_.Remove(ticket);
   respond(Response(200, ""));
@@ -169,12 +197,26 @@ void Gateway::PassOn(const HttpRequest& request, const std::string& ticket,
                      address = ClientAddress(request, reach_),
                      sent = *commands](const Nodes::Answers& answers) {
     Audit(account, address, sent, answers);
-    if (answers) return respond(Response(200, JsonOf(*answers), "application/json"));
+    if (answers) return respond(Response(200, JsonOf(sent, *answers), "application/json"));
     if (answers.error().code == Code::kVerbatim) logins_.Remove(ticket);
     respond(Failure(answers.error()));
   };
   if (request.path == "/api/any") return env_.nodes.AskAny(login->account, *commands, done);
   env_.nodes.AskEach(login->account, *commands, Nodes::kStragglerMs, done);
+}
+
+void Gateway::Summarize(const HttpRequest& request, const std::string& ticket,
+                        const RespondHttp& respond) {
+  const Logins::Login* const login = logins_.Use(ticket, Now());
+  if (login == nullptr) return respond(Response(401, "Your login has ended."));
+  const std::optional<Summaries::Request> wanted = SummaryRequestOf(request);
+  if (!wanted) return respond(Response(400, "A summary needs an id, a namespace and two times."));
+  const auto done = [this, ticket, respond](const Result<ReplyTree>& outcome) {
+    if (outcome) return respond(Response(200, JsonOf(*outcome), "application/json"));
+    if (outcome.error().code == Code::kVerbatim) logins_.Remove(ticket);
+    respond(Failure(outcome.error()));
+  };
+  summaries_.Advance(login->account, *wanted, done);
 }
 
 void Gateway::Audit(std::string_view account, std::string_view address, const Commands& commands,
@@ -193,6 +235,7 @@ void Gateway::Audit(std::string_view account, std::string_view address, const Co
 
 void Gateway::KeepUp() {
   logins_.Expire(Now());
+  summaries_.Expire();
   const Logins::Login* const login = logins_.Discoverer();
   const Account* const account = login != nullptr ? &login->account : own_ ? &*own_ : nullptr;
   if (account == nullptr) return upkeep_->Start(kUpkeepMs);

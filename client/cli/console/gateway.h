@@ -8,6 +8,7 @@
 #include "client/cli/console/logins.h"
 #include "client/cli/console/nodes.h"
 #include "client/cli/console/requests.h"
+#include "client/cli/console/summaries.h"
 #include "redis_compat/http/http_connection.h"
 
 namespace cloakroom::console {
@@ -33,6 +34,7 @@ class Gateway {
   void AdmitIfProtected(NodeLinks& node, const Account& account, const RespondHttp& respond);
   void Admit(const Account& account, const RespondHttp& respond);
   void PassOn(const HttpRequest& request, const std::string& ticket, const RespondHttp& respond);
+  void Summarize(const HttpRequest& request, const std::string& ticket, const RespondHttp& respond);
   void Audit(std::string_view account, std::string_view address, const Commands& commands,
              const Nodes::Answers& answers) const;
   void KeepUp();
@@ -42,6 +44,7 @@ class Gateway {
   std::optional<Account> own_;
   Logins logins_;
   LoginThrottle brake_;
+  Summaries summaries_{env_.clock, env_.nodes};
   std::unique_ptr<Timer> upkeep_;
 };
 

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 
+#include "store/base/number.h"
 #include "store/base/result.h"
 
 namespace cloakroom::console {
@@ -21,13 +22,14 @@ ArgList ArgsOf(const std::string& text) {
 }
 
 /// Whether `args` is a read command that the console's pages may send. None of these commands
-/// reveals a token.
+/// reveals a token, once the gateway has removed the arguments from the slow log.
 bool IsReadOfPages(const ArgList& args) {
   constexpr std::string_view kNames[] = {
       "ACCESS.LIST",  "FRIEND.LIST",        "INFO",         "SESSION.BLOCKED", "SESSION.ENDED",
       "SESSION.LIST", "SESSION.NAMESPACES", "SESSION.SCAN", "SESSION.STATS",   "TIME",
       "USER.COUNT",   "USER.FIND",          "USER.GET",     "USER.ID",         "USER.SCAN"};
   if (args[0] == "SESSION.POLICY") return args.size() == 2;
+  if (args[0] == "SLOWLOG") return args.size() == 2 && args[1] == "GET";
   if (args[0] == "CLUSTER" && args.size() == 3) return args[1] == "KEYSLOT";
   if (args[0] == "CLUSTER") return args.size() == 2 && (args[1] == "STATUS" || args[1] == "SHARDS");
   return std::ranges::count(kNames, args[0]) > 0;
@@ -98,6 +100,17 @@ Result<Commands> CommandsOf(const HttpRequest& request) {
                   commands.size());
   }
   return commands;
+}
+
+std::optional<Summaries::Request> SummaryRequestOf(const HttpRequest& request) {
+  const ArgList args = ArgsOf(std::string(request.body));
+  if (args.size() != 4) return std::nullopt;
+  Summaries::Request parsed{std::string(request.Field("authorization")) + ' ' + args[0], args[1]};
+  const auto is_time = [](const std::string& text, TimeMs& time) {
+    return ParseInteger(text, time) && time >= 0 && time <= kDeadlineMax;
+  };
+  if (!is_time(args[2], parsed.now) || !is_time(args[3], parsed.since)) return std::nullopt;
+  return parsed;
 }
 
 }  // namespace cloakroom::console

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "client/cli/console/node_links.h"
+#include "client/cli/console/summaries.h"
 #include "redis_compat/http/http_request.h"
 
 namespace cloakroom::console {
@@ -38,5 +39,7 @@ struct Reach {
 /// Parses the comma-separated commands in the body, or in the query if the body is empty.
 ///   errors  kInvalid  a command is malformed, not on the allowlist, or a write to all nodes
 [[nodiscard]] Result<Commands> CommandsOf(const HttpRequest& request);
+/// Parses a body with an id that the page has chosen, the namespace, and the two times.
+[[nodiscard]] std::optional<Summaries::Request> SummaryRequestOf(const HttpRequest& request);
 
 }  // namespace cloakroom::console

@@ -75,12 +75,12 @@ std::string CellOf(std::string_view text) {
   return text.empty() ? "-" : ShortenedText(text, kColumnsMax);
 }
 
-std::string TextTable(const std::vector<TextRow>& rows) {
+std::string TableText(const std::vector<TextRow>& rows) {
   std::vector<size_t> widths;
-  return TextTable(rows, widths);
+  return TableText(rows, widths);
 }
 
-std::string TextTable(const std::vector<TextRow>& rows, std::vector<size_t>& widths) {
+std::string TableText(const std::vector<TextRow>& rows, std::vector<size_t>& widths) {
   for (const TextRow& row : rows) {
     widths.resize(std::max(widths.size(), row.size()));
     for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], ColumnsOf(row[i]));

@@ -26,8 +26,8 @@ namespace cloakroom {
 using TextRow = std::vector<std::string>;
 
 /// Formats `rows` as aligned columns, two spaces apart. No row may be empty.
-[[nodiscard]] std::string TextTable(const std::vector<TextRow>& rows);
+[[nodiscard]] std::string TableText(const std::vector<TextRow>& rows);
 /// Formats a part of a long table. `widths` carries the columns from part to part, and only grows.
-[[nodiscard]] std::string TextTable(const std::vector<TextRow>& rows, std::vector<size_t>& widths);
+[[nodiscard]] std::string TableText(const std::vector<TextRow>& rows, std::vector<size_t>& widths);
 
 }  // namespace cloakroom

@@ -83,8 +83,9 @@ std::string_view AuditRecord::operator[](std::string_view name) const {
 }
 
 std::string AuditRecord::Text() const {
-  constexpr std::string_view kShown[] = {"namespace", "user",    "handle", "address", "reason",
-                                         "duration",  "account", "client", "command"};
+  constexpr std::string_view kShown[] = {"namespace", "user",   "acting_as", "handle",
+                                         "address",   "reason", "detail",    "duration",
+                                         "account",   "client", "command"};
   constexpr size_t kEventColumns = 13;  // fits the event name "login_refused"
   std::string event = AsTyped((*this)["event"]);
   event.resize(std::max(event.size(), kEventColumns), ' ');
@@ -106,7 +107,7 @@ bool AuditQuery::Matches(const AuditRecord& record) const {
   if (RunsCommand(record, "flushall") || event == AuditEventName(AuditEvent::kRollback))
     return true;
   if (ns && record["namespace"] != *ns) return false;
-  return !user || record["user"] == *user || RunsCommand(record, "session.revokeall");
+  return !user || record.Concerns(*user) || RunsCommand(record, "session.revokeall");
 }
 
 }  // namespace cloakroom::incident

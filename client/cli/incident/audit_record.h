@@ -28,6 +28,10 @@ class AuditRecord {
   [[nodiscard]] const std::string& json() const { return json_; }
   /// The exact bytes of a member that is a string, or else "". Valid until the next Parse.
   [[nodiscard]] std::string_view operator[](std::string_view name) const;
+  /// Whether `user` is the session's user, or the one as whom it acts.
+  [[nodiscard]] bool Concerns(std::string_view user) const {
+    return (*this)["user"] == user || (!user.empty() && (*this)["acting_as"] == user);
+  }
   /// One line for people, without a line feed and safe for a terminal.
   [[nodiscard]] std::string Text() const;
 

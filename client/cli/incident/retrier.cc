@@ -21,17 +21,22 @@ Conversation WithReplyTimeout(Endpoint endpoint) {
 
 }  // namespace
 
+double ShareBefore(const ReplyTree& cursor) {
+  const int64_t slot = cursor.Number() >> Table::kSlotOfCursorShift;
+  return cursor.text == "0" ? 1 : std::clamp(static_cast<double>(slot) / kSlotCount, 0.0, 1.0);
+}
+
 Retrier::Retrier(Options options)
     : options_(std::move(options)), server_(WithReplyTimeout(options_.find_node())) {}
 
-Result<ReplyTree> Retrier::Ask(const Conversation::ArgList& args) {
+Result<ReplyTree> Retrier::Ask(const Conversation::ArgList& args, RevocationReason* reason) {
   const auto check_interrupt = [this]() -> Result<void> {
     if (options_.is_interrupted()) return Fail(Code::kUnavailable, "interrupted");
     return {};
   };
   ReplyTree reply;
   const auto attempt = [&]() -> Result<void> {
-    TRY(reply, server_.Ask(args));
+    TRY(reply, reason != nullptr ? reason->Ask(server_, args) : server_.Ask(args));
     return {};
   };
   const auto pause = [&](const Error& error) {
@@ -44,23 +49,25 @@ Result<ReplyTree> Retrier::Ask(const Conversation::ArgList& args) {
   TRY_VOID(check_interrupt());
   UvClock clock;
   Result<void> done = Retry(clock, options_.patience_ms, attempt, pause);
-  if (!done && done.error().message.starts_with("ERR unknown"))
-    done.error().message.insert(0, "this needs Cloakroom 0.4.0 or later: ");
+  if (!done && done.error().message.starts_with("ERR unknown")) {
+    const bool is_since = done.error().message.starts_with("ERR unknown option 'SINCE'");
+    done.error().message.insert(0, is_since ? "--since needs Cloakroom 0.7.0 or later: "
+                                            : "this needs Cloakroom 0.4.0 or later: ");
+  }
   TRY_VOID(done);
   return reply;
 }
 
 Result<void> Retrier::ForEachPage(Conversation::ArgList args,
-                                  FunctionRef<Result<void>(ReplyTree& page, double done)> take) {
+                                  FunctionRef<Result<void>(ReplyTree& page, double done)> take,
+                                  RevocationReason* reason) {
   args.insert(args.end(), {"CURSOR", "0"});
   do {
-    TRY(ReplyTree reply, Ask(args));
+    TRY(ReplyTree reply, Ask(args, reason));
     if (reply.elements.size() != 2)
       return Fail(Code::kVerbatim, "{} did not return a cursor", args.front());
     args.back() = reply.elements[0].text;
-    const int64_t slot = reply.elements[0].Number() >> Table::kSlotOfCursorShift;
-    const double done = std::clamp(static_cast<double>(slot) / kSlotCount, 0.0, 1.0);
-    TRY_VOID(take(reply.elements[1], args.back() == "0" ? 1 : done));
+    TRY_VOID(take(reply.elements[1], ShareBefore(reply.elements[0])));
   } while (args.back() != "0");
   return {};
 }

@@ -4,9 +4,13 @@
 #include <string>
 
 #include "client/cli/connection/conversation.h"
+#include "client/cli/connection/revocation_reason.h"
 #include "store/base/time.h"
 
 namespace cloakroom::incident {
+
+/// The share of the slots that a scan has passed when it returns `cursor`.
+[[nodiscard]] double ShareBefore(const ReplyTree& cursor);
 
 /// Sends commands that are safe to repeat, and repeats them after a lost connection or an error
 /// that passes by itself.
@@ -23,14 +27,17 @@ class Retrier {
 
   explicit Retrier(Options options);
 
+  /// `reason` is for a command that ends sessions.
   ///   errors  kVerbatim     the server has refused the command
   ///           kUnavailable  it has failed for `patience_ms`, or the user has interrupted it
-  [[nodiscard]] Result<ReplyTree> Ask(const Conversation::ArgList& args);
+  [[nodiscard]] Result<ReplyTree> Ask(const Conversation::ArgList& args,
+                                      RevocationReason* reason = nullptr);
 
   /// Sends `args` with each cursor from 0 on, and passes the second part of each reply to `take`,
   /// with the share of the slots that is done. For errors, see Ask.
   [[nodiscard]] Result<void> ForEachPage(
-      Conversation::ArgList args, FunctionRef<Result<void>(ReplyTree& page, double done)> take);
+      Conversation::ArgList args, FunctionRef<Result<void>(ReplyTree& page, double done)> take,
+      RevocationReason* reason = nullptr);
 
   /// Whether a command was repeated, so that a count in its reply may lack the first attempt.
   [[nodiscard]] bool has_repeated() const { return has_repeated_; }

@@ -14,7 +14,7 @@ class SessionFilter {
  public:
   /// The values of the options, as they were typed.
   struct Options {
-    std::optional<std::string> ip{}, before{}, agent{};
+    std::optional<std::string> ip{}, before{}, since{}, agent{}, acting_as{};
     std::vector<std::string> meta{};  // NAME=VALUE
   };
 
@@ -22,7 +22,7 @@ class SessionFilter {
   [[nodiscard]] static Result<SessionFilter> Parse(const Options& options);
 
   [[nodiscard]] bool empty() const {
-    return ip_.empty() && !before_ && agent_.empty() && meta_.empty();
+    return ip_.empty() && !before_ && !since_ && agent_.empty() && meta_.empty();
   }
   /// The arguments for SESSION.SCAN and REVOKEMATCH. An age counts from `now`, a unix time.
   [[nodiscard]] std::vector<std::string> ServerArgs(TimeMs now) const;
@@ -30,8 +30,12 @@ class SessionFilter {
   [[nodiscard]] std::string Describe(TimeMs now) const;
 
  private:
+  [[nodiscard]] Result<void> ParsePeriod(const Options& options);
+  [[nodiscard]] Result<void> ParseMeta(const Options& options);
+
   std::string ip_;
   std::optional<TypedTime> before_;
+  std::optional<TypedTime> since_;
   std::string agent_;  // a glob
   std::vector<std::pair<std::string, std::string>> meta_;
 };

@@ -10,6 +10,7 @@
 #include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
 #include "client/cli/shell/session_tables.h"
+#include "client/cli/shell/user_labels.h"
 #include "store/base/format.h"
 #include "store/uv/uv_clock.h"
 
@@ -22,7 +23,7 @@ constexpr size_t kRowsAlignedMin = 1000;
 TextRow MatchCells(const ReplyTree& session, TimeMs now) {
   const std::string& user = session["user"].text;
   const ReplyTree& meta = session["meta"];
-  return {user.empty() ? "-" : PrintableText(user),
+  return {user.empty() ? "-" : WithLabel(user, LabelOf(session)),
           CellOf(session["handle"].text),
           CellOf(DescribeAgent(meta["agent"].text)),
           CellOf(meta["ip"].text),
@@ -35,7 +36,7 @@ TextRow MatchCells(const ReplyTree& session, TimeMs now) {
 SessionSearch::SessionSearch(Retrier& server, Meter& meter, std::string ns,
                              std::optional<std::string> user, const SessionFilter& filter)
     : server_(server), meter_(meter), ns_(std::move(ns)), user_(std::move(user)) {
-  const TimeMs now = ServerTime().value_or(UvClock().WallMs());
+  const TimeMs now = ServerTime(server_).value_or(UvClock().WallMs());
   conditions_ = filter.ServerArgs(now);
   conditions_text_ = filter.Describe(now);
 }
@@ -69,29 +70,29 @@ Result<void> SessionSearch::List(bool json, FunctionRef<Result<void>(const std::
       AppendUseRows(session, 2, rows);
     }
     if (rows.size() < kRowsAlignedMin) return {};
-    return print(TextTable(std::exchange(rows, {}), widths));
+    return print(TableText(std::exchange(rows, {}), widths));
   };
   TRY(const uint64_t count, Scan("searching", print_rows));
   return print(
-      fmt::format("{}Found {}.\n", count == 0 ? "" : TextTable(rows, widths), Describe(count)));
+      fmt::format("{}Found {}.\n", count == 0 ? "" : TableText(rows, widths), Describe(count)));
 }
 
 Result<uint64_t> SessionSearch::Count() {
   return Scan("counting", [](std::vector<ReplyTree>& /*sessions*/) { return Result<void>(); });
 }
 
-Result<SessionSearch::Revocation> SessionSearch::Revoke() {
+Result<SessionSearch::Revocation> SessionSearch::Revoke(RevocationReason& reason) {
   Revocation revocation;
-  if (const Result<void> done = EndAndVerify(revocation); !done)
+  if (const Result<void> done = EndAndVerify(reason, revocation); !done)
     return Fail(done.error().code, "matches may be left after ending {}: {}",
                 Counted(revocation.ended, "session"), done.error().message);
   return revocation;
 }
 
-Result<void> SessionSearch::EndAndVerify(Revocation& revocation) {
+Result<void> SessionSearch::EndAndVerify(RevocationReason& reason, Revocation& revocation) {
   // If the account may not read the server's clock, assume that all matching sessions predate the
   // revocation.
-  const TimeMs start = ServerTime().value_or(kDeadlineMax);
+  const TimeMs start = ServerTime(server_).value_or(kDeadlineMax);
   uint64_t left = 0;
   const auto count_left = [&](const std::vector<ReplyTree>& sessions) {
     for (const ReplyTree& session : sessions) left += session["created"].Number() <= start ? 1 : 0;
@@ -100,7 +101,7 @@ Result<void> SessionSearch::EndAndVerify(Revocation& revocation) {
   // Repeat until no match is left: a pass can miss a session that moves behind its cursor, and a
   // failover can undo a page of revocations.
   for (int pass = 0; pass < kRevocationPassesMax; ++pass) {
-    TRY_VOID(EndMatches(revocation.ended));
+    TRY_VOID(EndMatches(reason, revocation.ended));
     left = 0;
     TRY(revocation.newer, Scan("verifying", count_left));
     if (left == 0) return {};
@@ -108,14 +109,14 @@ Result<void> SessionSearch::EndAndVerify(Revocation& revocation) {
   return Fail(Code::kUnavailable, "{} still matched after {} passes", left, kRevocationPassesMax);
 }
 
-Result<void> SessionSearch::EndMatches(uint64_t& ended) {
+Result<void> SessionSearch::EndMatches(RevocationReason& reason, uint64_t& ended) {
   if (user_) {
     const auto end_by_handle = [&](const std::vector<ReplyTree>& sessions) -> Result<void> {
       if (sessions.empty()) return {};
       Conversation::ArgList args = {"SESSION.REVOKE", ns_, *user_, "HANDLE",
                                     std::to_string(sessions.size())};
       for (const ReplyTree& session : sessions) args.push_back(session["handle"].text);
-      TRY(const ReplyTree count, server_.Ask(args));
+      TRY(const ReplyTree count, server_.Ask(args, &reason));
       ended += count.Number();
       return {};
     };
@@ -123,13 +124,13 @@ Result<void> SessionSearch::EndMatches(uint64_t& ended) {
     return {};
   }
   meter_.Begin("ending");
+  const auto add = [&](const ReplyTree& count, double done) {
+    ended += count.Number();
+    meter_.Reach(done, ended);
+    return Result<void>();
+  };
   // Revoke many sessions per call, because each call waits for an fsync.
-  return server_.ForEachPage(Command("SESSION.REVOKEMATCH", "5000"),
-                             [&](const ReplyTree& count, double done) {
-                               ended += count.Number();
-                               meter_.Reach(done, ended);
-                               return Result<void>();
-                             });
+  return server_.ForEachPage(Command("SESSION.REVOKEMATCH", "5000"), add, &reason);
 }
 
 Result<uint64_t> SessionSearch::Scan(const char* stage,
@@ -158,8 +159,8 @@ Conversation::ArgList SessionSearch::Command(const char* name, const char* count
   return args;
 }
 
-std::optional<TimeMs> SessionSearch::ServerTime() {
-  const Result<ReplyTree> time = server_.Ask({"TIME"});
+std::optional<TimeMs> ServerTime(Retrier& server) {
+  const Result<ReplyTree> time = server.Ask({"TIME"});
   if (!time || time->elements.size() != 2) return std::nullopt;
   return time->elements[0].Number() * 1000 + time->elements[1].Number() / 1000;
 }

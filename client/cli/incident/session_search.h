@@ -10,6 +10,9 @@
 
 namespace cloakroom::incident {
 
+/// The server's unix time, if the account may read it.
+[[nodiscard]] std::optional<TimeMs> ServerTime(Retrier& server);
+
 /// The sessions of a namespace that meet some conditions. Memory does not grow with their number.
 /// All functions fail as Retrier::Ask does.
 class SessionSearch {
@@ -32,17 +35,16 @@ class SessionSearch {
   [[nodiscard]] Result<uint64_t> Count();
   /// Ends every match that exists now, and verifies that.
   ///   errors  kUnavailable  matches are left after several passes
-  [[nodiscard]] Result<Revocation> Revoke();
+  [[nodiscard]] Result<Revocation> Revoke(RevocationReason& reason);
 
  private:
-  [[nodiscard]] std::optional<TimeMs> ServerTime();
   [[nodiscard]] Conversation::ArgList Command(const char* name, const char* count) const;
   /// Passes each page of matches to `take`, and returns their number.
   [[nodiscard]] Result<uint64_t> Scan(const char* stage,
                                       FunctionRef<Result<void>(std::vector<ReplyTree>&)> take);
   /// Runs one pass, and adds to `ended` even if it fails.
-  [[nodiscard]] Result<void> EndMatches(uint64_t& ended);
-  [[nodiscard]] Result<void> EndAndVerify(Revocation& revocation);
+  [[nodiscard]] Result<void> EndMatches(RevocationReason& reason, uint64_t& ended);
+  [[nodiscard]] Result<void> EndAndVerify(RevocationReason& reason, Revocation& revocation);
 
   Retrier& server_;
   Meter& meter_;

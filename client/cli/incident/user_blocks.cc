@@ -82,7 +82,7 @@ Result<std::string> UnblockUser(Retrier& server, UserNames& names, const BlockRe
   return lifted.Number() == 0 ? who + " is not blocked.\n" : "Unblocked " + who + ".\n";
 }
 
-Result<std::string> ListBlocks(Retrier& server, const BlockRequest& request) {
+Result<std::string> ListBlocks(Retrier& server, UserNames& names, const BlockRequest& request) {
   // The map removes duplicates from the scan. It sorts shorter ids first, so that numeric ids are
   // in ascending order.
   std::map<std::pair<size_t, std::string>, ReplyTree> blocks;
@@ -102,11 +102,11 @@ Result<std::string> ListBlocks(Retrier& server, const BlockRequest& request) {
   std::vector<TextRow> rows = {{"user", "since", "until", "by", "reason"}};
   for (const auto& [id, block] : blocks) {
     const TimeMs until = block["until"].Number();
-    rows.push_back({PrintableText(id.second), DescribeDate(block["since"].Number()),
+    rows.push_back({names.Labelled(id.second), DescribeDate(block["since"].Number()),
                     until == 0 ? "-" : DescribeDate(until), CellOf(block["by"].text),
                     CellOf(block["reason"].text)});
   }
-  return fmt::format("{}{} in {}.\n", blocks.empty() ? "" : TextTable(rows),
+  return fmt::format("{}{} in {}.\n", blocks.empty() ? "" : TableText(rows),
                      Counted(blocks.size(), "blocked user"), PrintableText(request.ns));
 }
 

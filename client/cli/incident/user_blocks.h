@@ -11,7 +11,7 @@ namespace cloakroom::incident {
 struct BlockRequest {
   std::string ns;
   std::string name;
-  bool is_id = false;  // the name is not looked up as an email or username
+  bool is_id = false;  // the name is not looked up as an email, username or label
   std::optional<TimeMs> span_ms;
   std::string reason;
   bool json = false;
@@ -24,6 +24,7 @@ struct BlockRequest {
                                             const BlockRequest& request);
 [[nodiscard]] Result<std::string> UnblockUser(Retrier& server, UserNames& names,
                                               const BlockRequest& request);
-[[nodiscard]] Result<std::string> ListBlocks(Retrier& server, const BlockRequest& request);
+[[nodiscard]] Result<std::string> ListBlocks(Retrier& server, UserNames& names,
+                                             const BlockRequest& request);
 
 }  // namespace cloakroom::incident

@@ -88,10 +88,12 @@ std::string CommandHelp::Overview() const {
   std::set<std::string> groups;
   for (const auto& [name, page] : pages_) groups.insert('@' + page.group);
   return "Type a command, such as SESSION.CREATE web ana. Quote words that contain spaces.\n\n" +
-         TextTable({{"  help COMMAND", "its arguments, and what it does"},
+         TableText({{"  help COMMAND", "its arguments, and what it does"},
                     {"  help @GROUP", "the commands of a group"},
                     {"  sessions list|ended|revoke NS USER", "the devices of a user, as a table"},
+                    {"  sessions summary NS", "when and from where users logged in"},
                     {"  users list|show|erase NS [USER]", "the user table"},
+                    {"  users find NS TEXT", "search the labels of sessions"},
                     {"  users block|unblock NS USER", "keep a user from logging in"},
                     {"  Tab", "completes a word, or shows the arguments"},
                     {"  Up, Ctrl-R", "find earlier lines"},
@@ -132,7 +134,7 @@ std::vector<std::string> CommandHelp::Completions(const std::string& line) const
   std::vector<std::string> before = SplitAt(PageName(line.substr(0, last)), " ");
   std::set<std::string> args;
   if (before.empty()) args = {"clear", "exit", "help", "sessions", "users"};
-  if (before.size() == 1 && before[0] == "SESSIONS") args = {"ended", "list", "revoke"};
+  if (before.size() == 1 && before[0] == "SESSIONS") args = {"ended", "list", "revoke", "summary"};
   const bool asks_help = !before.empty() && before[0] == "HELP";
   if (asks_help) before.erase(before.begin());
   const std::string parent = before.empty() ? "" : absl::StrJoin(before, " ") + ' ';

@@ -79,7 +79,7 @@ void AppendJson(std::string& out, const ReplyTree& reply) {
 /// field `abs` is a timestamp in a session but a duration in a policy.
 bool IsUnixTime(const ReplyTree& name, const ReplyTree& value) {
   constexpr std::string_view kNames[] = {"created", "seen", "auth_at", "deadline", "abs",
-                                         "ended",   "at",   "since",   "until"};
+                                         "ended",   "at",   "since",   "until",    "reused"};
   constexpr TimeMs kYear2001 = 1'000'000'000'000;
   return value.kind == kInteger && value.Number() >= kYear2001 &&
          (std::ranges::count(kNames, name.text) > 0 || IpRange::Parse(name.text));

@@ -10,6 +10,7 @@
 #include "client/cli/format/agent_text.h"
 #include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
+#include "client/cli/shell/user_labels.h"
 #include "store/base/format.h"
 #include "store/uv/uv_clock.h"
 
@@ -46,10 +47,33 @@ std::string Distance(const ReplyTree& time) {
   return DescribeDistance(time.Number(), UvClock().WallMs());
 }
 
-/// Formats sessions as a table with the common columns, plus the extra columns from `more`. Returns
-/// "" if there are no sessions.
-std::string DeviceTable(const ReplyTree& sessions, const TextRow& more_heads,
-                        FunctionRef<TextRow(const ReplyTree&)> more) {
+/// Explains each session whose browser has sent a replaced id, and never the new one afterwards.
+std::string LostIdHints(const ReplyTree& sessions) {
+  std::string hints;
+  for (const ReplyTree& each : sessions.elements)
+    if (each["reused"].Number() > each["seen"].Number())
+      AppendFormat(hints,
+                   "{}: a replaced id was sent after the last use. The browser has probably lost "
+                   "the reply with the new id, or somebody has a copy of the old one.\n",
+                   CellOf(each["handle"].text));
+  return hints;
+}
+
+/// Says why a session in the history has ended.
+std::string DescribeEnd(const ReplyTree& record) {
+  const std::string& reason = record["reason"].text;
+  const std::string& detail = record["detail"].text;
+  const std::string& by = record["by"].text;
+  // A drop-in store renews an id by ending one session and saving another.
+  const bool is_renewal = reason == "logout" && detail == "session id replaced";
+  const std::string what = is_renewal ? "renewed" : reason + (by.empty() ? "" : " by " + by);
+  return CellOf(what) + (detail.empty() ? "" : ": " + PrintableText(detail));
+}
+
+/// Formats the sessions of `user` as a table with the common columns, plus the extra columns from
+/// `more`. Returns "" if there are no sessions.
+std::string DeviceTable(const std::string& user, const ReplyTree& sessions,
+                        const TextRow& more_heads, FunctionRef<TextRow(const ReplyTree&)> more) {
   if (sessions.elements.empty()) return "";
   std::vector<TextRow> rows = {{"handle", "device", "address", "began", "last use"}};
   std::ranges::copy(more_heads, std::back_inserter(rows.back()));
@@ -60,7 +84,9 @@ std::string DeviceTable(const ReplyTree& sessions, const TextRow& more_heads,
     std::ranges::copy(more(each), std::back_inserter(rows.back()));
     AppendUseRows(each, 1, rows);
   }
-  return TextTable(rows);
+  const std::string label = FirstLabel(sessions);
+  return (label.empty() ? "" : "User " + WithLabel(user, label) + '\n') + TableText(rows) +
+         LostIdHints(sessions);
 }
 
 std::string Whose(const SessionsRequest& request) {
@@ -81,7 +107,8 @@ struct RevokedSessions {
   ReplyTree sessions;  // the sessions as listed just before the revocation
 };
 
-Result<RevokedSessions> RevokeOfUser(Conversation& server, const SessionsRequest& request) {
+Result<RevokedSessions> RevokeOfUser(Conversation& server, const SessionsRequest& request,
+                                     RevocationReason& reason) {
   // Revoke the sessions even if listing them fails for lack of permission or because a shard is
   // unreachable.
   Result<ReplyTree> listed = AllSessions(server, request);
@@ -96,8 +123,16 @@ Result<RevokedSessions> RevokeOfUser(Conversation& server, const SessionsRequest
       return std::ranges::count(request.handles, each["handle"].text) == 0;
     });
   }
-  TRY(const ReplyTree reply, server.Ask(args));
+  TRY(const ReplyTree reply, reason.Ask(server, args));
   return RevokedSessions{reply.Number(), std::move(sessions)};
+}
+
+/// Whether the name is probably not an id. The server remembers the name of a revocation, which
+/// erasing the user would not reach, so such a name must be looked up first.
+bool IsEmailWithoutSessions(Conversation& server, const SessionsRequest& request) {
+  if (!LooksLikeEmail(request.user)) return false;
+  const Result<ReplyTree> sessions = AllSessions(server, request);
+  return sessions && sessions->elements.empty();
 }
 
 }  // namespace
@@ -114,10 +149,14 @@ void AppendUseRows(const ReplyTree& session, size_t device_column, std::vector<T
   const auto append = [&](const TextRow& cells) {
     std::ranges::copy(cells, std::back_inserter(rows.emplace_back(device_column)));
   };
+  if (const std::string& user = session["meta"]["acting_as"].text; !user.empty())
+    append({"  acting as", CellOf(user)});
   if (session["bound"].Number() != 0) append({"  bound"});
   const std::vector<ReplyTree>& uses = session["addresses"].elements;
   for (size_t i = 0; i + 1 < uses.size(); i += 2)
     append({"  used from", CellOf(uses[i].text), "", Distance(uses[i + 1])});
+  if (session["reused"].Number() != 0)
+    append({"  replaced id sent", "", "", Distance(session["reused"])});
 }
 
 Result<std::string> ShowLiveSessions(Conversation& server, UserNames& names,
@@ -130,7 +169,7 @@ Result<std::string> ShowLiveSessions(Conversation& server, UserNames& names,
   }
   if (request.json) return SessionsAsJson(sessions);
   if (sessions.elements.empty()) return fmt::format("There are no sessions {}.\n", Whose(request));
-  return DeviceTable(sessions, {"ends"},
+  return DeviceTable(request.user, sessions, {"ends"},
                      [](const ReplyTree& each) { return TextRow{Distance(each["deadline"])}; });
 }
 
@@ -162,29 +201,32 @@ Result<std::string> ShowEndedSessions(Conversation& server, UserNames& names,
     return fmt::format("There are no ended sessions {}.\n{}", Whose(request),
                        is_cut ? notice + '\n' : "");
   }
-  const std::string table = DeviceTable(sessions, {"ended", "why"}, [](const ReplyTree& each) {
-    const std::string& by = each["by"].text;
-    return TextRow{Distance(each["ended"]),
-                   CellOf(each["reason"].text + (by.empty() ? "" : " by " + by))};
-  });
+  const std::string table =
+      DeviceTable(request.user, sessions, {"ended", "why"}, [](const ReplyTree& each) {
+        return TextRow{Distance(each["ended"]), DescribeEnd(each)};
+      });
   return is_cut ? table + notice + '\n' : table;
 }
 
 Result<std::string> RevokeAndShowSessions(Conversation& server, UserNames& names,
-                                          SessionsRequest request) {
-  TRY(RevokedSessions revoked, RevokeOfUser(server, request));
+                                          SessionsRequest request, RevocationReason& reason) {
+  RevokedSessions revoked;
+  const bool tries_as_id = !IsEmailWithoutSessions(server, request);
+  if (tries_as_id) {
+    TRY(revoked, RevokeOfUser(server, request, reason));
+  }
   if (revoked.count == 0) {
     TRY(const NamedUser user, names.FindAndTell(request.user));
     TRY_VOID(names.CheckIsLoggedOut(user));
-    if (std::exchange(request.user, user.id) != user.id) {
-      TRY(revoked, RevokeOfUser(server, request));
+    if (std::exchange(request.user, user.id) != user.id || !tries_as_id) {
+      TRY(revoked, RevokeOfUser(server, request, reason));
     }
   }
   const auto& [count, sessions] = revoked;
   if (count == 0 && !request.handles.empty())
     return Fail(Code::kNotFound, "no session {} has such a handle", Whose(request));
   if (request.json) return fmt::format("{{\"revoked\":{}}}\n", count);
-  return DeviceTable(sessions, {}, [](const ReplyTree&) { return TextRow(); }) +
+  return DeviceTable(request.user, sessions, {}, [](const ReplyTree&) { return TextRow(); }) +
          fmt::format("Ended {} {}.\n", Counted(count, "session"), Whose(request));
 }
 

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "client/cli/connection/conversation.h"
+#include "client/cli/connection/revocation_reason.h"
 #include "client/cli/format/text_layout.h"
 #include "client/cli/shell/user_names.h"
 
@@ -20,8 +21,9 @@ struct SessionsRequest {
 /// `addresses`, which the server omits if it has neither.
 [[nodiscard]] ReplyTree SessionAsMap(ReplyTree session);
 
-/// Appends the rows that follow a session's own: one if it is bound, and one for each recent
-/// address. From `device_column` on, the table must have the device, address, a date and last use.
+/// Appends the rows that follow a session's own: whom it acts as, its binding, its recent
+/// addresses, and the use of a replaced id. From `device_column` on, the table must have the
+/// device, address, a date and last use.
 void AppendUseRows(const ReplyTree& session, size_t device_column, std::vector<TextRow>& rows);
 
 /// The subcommands of `cloakroom-cli sessions` for one user. Each returns the text to print. If the
@@ -35,6 +37,7 @@ void AppendUseRows(const ReplyTree& session, size_t device_column, std::vector<T
                                                     SessionsRequest request,
                                                     FunctionRef<void(const std::string&)> warn);
 [[nodiscard]] Result<std::string> RevokeAndShowSessions(Conversation& server, UserNames& names,
-                                                        SessionsRequest request);
+                                                        SessionsRequest request,
+                                                        RevocationReason& reason);
 
 }  // namespace cloakroom

@@ -2,6 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <vector>
+
+#include "client/cli/shell/user_labels.h"
+#include "store/base/format.h"
+
 namespace cloakroom {
 
 Result<std::string> UserNames::IdWith(const std::string& field, const std::string& value) {
@@ -12,7 +17,7 @@ Result<std::string> UserNames::IdWith(const std::string& field, const std::strin
   return user["id"].text;
 }
 
-Result<NamedUser> UserNames::Find(const std::string& name) {
+Result<NamedUser> UserNames::FindRecord(const std::string& name) {
   for (const char* const field : {"id", "email", "username"}) {
     const Result<std::string> id = IdWith(field, name);
     if (id && !id->empty()) return NamedUser{name, *id, field};
@@ -25,12 +30,45 @@ Result<NamedUser> UserNames::Find(const std::string& name) {
   return NamedUser{name, name};
 }
 
+Result<NamedUser> UserNames::FindLabel(NamedUser user) {
+  Result<LabelledUsers> found = FindByLabel(server_, ns_, user.name, LabelMatch::kWhole);
+  // The name may well be an id, so a shard that is down must not stop the command.
+  if (!found) found = LabelledUsers{{}, "labels were not searched: " + found.error().message};
+  if (user.is_found())
+    found->by_id.try_emplace(user.id).first->second.is_logged_in = HasSessions(user.id);
+  if (found->by_id.size() > 1) {
+    std::vector<std::string> users;
+    for (const auto& [id, each] : found->by_id)
+      users.push_back(fmt::format("{} ({})", id, each.is_logged_in ? "logged in" : "logged out"));
+    return Fail(Code::kInvalid, "{} names {} users, so give one of their ids: {}", user.name,
+                users.size(), JoinText(users, ", "));
+  }
+  if (user.is_found()) return user;
+  user.caveat = found->caveat;
+  if (found->by_id.empty()) return user;
+  return NamedUser{user.name, found->by_id.begin()->first, "label", "", user.caveat};
+}
+
+Result<NamedUser> UserNames::Find(const std::string& name) {
+  TRY(NamedUser user, FindRecord(name));
+  if (user.field == "id" || HasSessions(name)) return user;
+  // Where logins have labels, the email of a record can also be the label of somebody else.
+  if (user.is_found()) return LabelOfUser(server_, ns_, user.id).empty() ? user : FindLabel(user);
+  if (HasHistory(name)) return NamedUser{name, name, "id"};
+  return IsBlocked(name) ? user : FindLabel(user);
+}
+
 Result<NamedUser> UserNames::FindAndTell(const std::string& name) {
   if (HasSessions(name)) return NamedUser{name, name, "id"};
   TRY(NamedUser user, Find(name));
   if (user.field != "id") Tell(user);
   if (IsBlocked(user.id)) warn_(fmt::format("the id {} is blocked in {}", user.id, ns_));
   return user;
+}
+
+bool UserNames::HasHistory(const std::string& id) {
+  const Result<ReplyTree> history = server_.Ask({"SESSION.ENDED", ns_, id});
+  return history && !history->elements.empty();
 }
 
 bool UserNames::IsBlocked(const std::string& id) {
@@ -63,14 +101,20 @@ Result<void> UserNames::CheckIsLoggedOut(const NamedUser& user) {
   return {};
 }
 
+std::string UserNames::Labelled(const std::string& id) {
+  return WithLabel(id, LabelOfUser(server_, ns_, id));
+}
+
 std::string UserNames::Explain(const NamedUser& user) const {
+  const std::string caveat = user.caveat.empty() ? "" : "; " + user.caveat;
   if (user.is_found())
-    return fmt::format("{} is the {} of user {}", user.name, user.field, user.id);
+    return fmt::format("{} is the {} of user {}{}", user.name, user.field, user.id, caveat);
   if (!user.refusal.empty())
-    return fmt::format("cannot look up {} as an email or username: {}", user.name, user.refusal);
+    return fmt::format("cannot look up {} as an email or username: {}{}", user.name, user.refusal,
+                       caveat);
   return fmt::format(
-      "nobody matched: no session or user record in {} has the id, email or username {}", ns_,
-      user.name);
+      "nobody matched: no session or user record in {} has the id, email or username {}{}", ns_,
+      user.name, caveat);
 }
 
 }  // namespace cloakroom

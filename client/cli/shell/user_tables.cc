@@ -8,7 +8,10 @@
 #include "client/cli/format/text_layout.h"
 #include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
+#include "client/cli/shell/user_labels.h"
+#include "client/cli/shell/user_names.h"
 #include "redis_compat/command/secret_args.h"
+#include "store/base/format.h"
 
 namespace cloakroom {
 namespace {
@@ -61,6 +64,36 @@ ReplyTree BlockOfUser(Conversation& server, const std::string& ns, const std::st
   return server.Ask({"SESSION.BLOCKED", ns, "USER", id}).value_or(ReplyTree());
 }
 
+/// The record with this id, email or username, or nil.
+Result<ReplyTree> RecordOfName(Conversation& server, const UsersRequest& request) {
+  TRY(ReplyTree user, server.Ask({"USER.GET", request.ns, request.id}));
+  for (const char* const field : {"email", "username"}) {
+    if (user.is_aggregate()) break;
+    TRY(user, server.Ask({"USER.FIND", request.ns, field, request.id}));
+  }
+  return user;
+}
+
+/// `users show` for a user whose record is elsewhere, or cannot be read: `record` tells which.
+Result<std::string> ShowWithoutRecord(Conversation& server, const UsersRequest& request,
+                                      const Result<ReplyTree>& record) {
+  using enum ReplyKind;
+  TRY(const NamedUser user, UserNames(server, request.ns, {}).Find(request.id));
+  const std::string label = LabelOfUser(server, request.ns, user.id);
+  if (label.empty() && !record) return tl::unexpected(record.error());
+  const ReplyTree block = BlockOfUser(server, request.ns, user.id);
+  if (label.empty())
+    return Fail(Code::kNotFound, "there is no user {} in {}{}{}", request.id, request.ns,
+                block.is_aggregate() ? ", but that id is blocked " + DescribeBlock(block) : "",
+                user.caveat.empty() ? "" : "; " + user.caveat);
+  ReplyTree map{
+      kMap, "", {{kString, "id"}, {kString, user.id}, {kString, "label"}, {kString, label}}};
+  if (block.is_aggregate()) map.elements.insert(map.elements.end(), {{kString, "block"}, block});
+  if (request.json) return UserAsJson(map) + '\n';
+  return fmt::format("User {} in {}\n{}", WithLabel(user.id, label), PrintableText(request.ns),
+                     block.is_aggregate() ? "Blocked " + DescribeBlock(block) + '\n' : "");
+}
+
 }  // namespace
 
 std::string DescribeBlock(const ReplyTree& block) {
@@ -69,6 +102,33 @@ std::string DescribeBlock(const ReplyTree& block) {
   return PrintableText(fmt::format(
       "by {} since {}{}{}", block["by"].text, DescribeDate(block["since"].Number()),
       until == 0 ? "" : " until " + DescribeDate(until), reason.empty() ? "" : ": " + reason));
+}
+
+Result<std::string> FindLabelledUsers(Conversation& server, const UsersRequest& request,
+                                      FunctionRef<void(const std::string&)> warn) {
+  using enum ReplyKind;
+  TRY(const LabelledUsers found,
+      FindByLabel(server, request.ns, request.search, LabelMatch::kPart));
+  if (!found.caveat.empty()) warn(found.caveat);
+  std::vector<TextRow> rows = {{"user", "status"}};
+  ReplyTree all{.kind = kArray};
+  for (const auto& [id, user] : found.by_id) {
+    const std::string status = BlockOfUser(server, request.ns, id).is_aggregate() ? "blocked"
+                               : user.is_logged_in                                ? "logged in"
+                                                                                  : "logged out";
+    rows.push_back({WithLabel(id, user.label), status});
+    all.elements.push_back({kMap,
+                            "",
+                            {{kString, "id"},
+                             {kString, id},
+                             {kString, "label"},
+                             {kString, user.label},
+                             {kString, "status"},
+                             {kString, status}}});
+  }
+  if (request.json) return ReplyText(all, ReplyForm::kJson);
+  return fmt::format("{}Found {} in {}.\n", found.by_id.empty() ? "" : TableText(rows),
+                     Counted(found.by_id.size(), "user"), PrintableText(request.ns));
 }
 
 Result<std::string> ListUserRows(Conversation& server, const UsersRequest& request) {
@@ -96,22 +156,19 @@ Result<std::string> ListUserRows(Conversation& server, const UsersRequest& reque
   for (auto& [id, cells] : users) rows.push_back(std::move(cells));
   const Result<ReplyTree> total = server.Ask({"USER.COUNT", request.ns});
   const int64_t all = std::max<int64_t>(total ? total->Number() : 0, std::ssize(users));
-  return fmt::format("{}{}{} user{} {}in {}.\n", users.empty() ? "" : TextTable(rows),
+  return fmt::format("{}{}{} user{} {}in {}.\n", users.empty() ? "" : TableText(rows),
                      all > std::ssize(users) ? fmt::format("{} of ", users.size()) : "", all,
                      all == 1 ? "" : "s", total ? "" : "listed ", PrintableText(request.ns));
 }
 
 Result<std::string> ShowUserRow(Conversation& server, const UsersRequest& request) {
-  TRY(ReplyTree user, server.Ask({"USER.GET", request.ns, request.id}));
-  for (const char* const field : {"email", "username"}) {
-    if (user.is_aggregate()) break;
-    TRY(user, server.Ask({"USER.FIND", request.ns, field, request.id}));
-  }
-  const std::string id = user.is_aggregate() ? user["id"].text : request.id;
+  Result<ReplyTree> record = RecordOfName(server, request);
+  if (!record && !record.error().message.starts_with("NOPERM"))
+    return tl::unexpected(record.error());
+  if (!record || !record->is_aggregate()) return ShowWithoutRecord(server, request, record);
+  ReplyTree& user = *record;
+  const std::string id = user["id"].text;
   const ReplyTree block = BlockOfUser(server, request.ns, id);
-  if (!user.is_aggregate())
-    return Fail(Code::kNotFound, "there is no user {} in {}{}", id, request.ns,
-                block.is_aggregate() ? ", but that id is blocked " + DescribeBlock(block) : "");
   std::vector<TextRow> rows;
   for (ReplyTree& part : user.elements) {
     std::vector<ReplyTree>& fields = part.elements;  // only the reply's `fields` entry has elements
@@ -126,7 +183,7 @@ Result<std::string> ShowUserRow(Conversation& server, const UsersRequest& reques
   if (request.json) return UserAsJson(user) + '\n';
   std::string text =
       fmt::format("User {} in {}, version {}\n{}", PrintableText(id), PrintableText(request.ns),
-                  user["version"].Number(), TextTable(rows));
+                  user["version"].Number(), TableText(rows));
   if (const auto counts = server.Ask({"FRIEND.COUNT", request.ns, id}))
     text +=
         fmt::format("Friends: {}. Requests: {} sent, {} received.\n", (*counts)["friends"].Number(),
@@ -136,6 +193,17 @@ Result<std::string> ShowUserRow(Conversation& server, const UsersRequest& reques
 }
 
 Result<std::string> EraseUserData(Conversation& server, const UsersRequest& request) {
+  UserNames names(server, request.ns, {});
+  const Result<NamedUser> named = names.Find(request.id);
+  if (!named && named.error().code == Code::kInvalid) return tl::unexpected(named.error());
+  // Fail rather than suggest that the user was erased. If possible, do so before the audit log
+  // records the name.
+  const bool is_other = named && (named->field == "email" || named->field == "label");
+  const auto give_id = [&] {
+    return Fail(Code::kNotFound, "{} is the {} of user {}, who was not erased: give the id",
+                request.id, named->field, named->id);
+  };
+  if (is_other && !names.HasSessions(request.id)) return give_id();
   TRY(const ReplyTree deleted, server.Ask({"USER.DELETE", request.ns, request.id}));
   for (int64_t left = 1; left > 0;) {
     const Result<ReplyTree> reply = server.Ask({"FRIEND.CLEAR", request.ns, request.id});
@@ -147,13 +215,7 @@ Result<std::string> EraseUserData(Conversation& server, const UsersRequest& requ
     left = reply->Number();
   }
   const bool had_row = deleted.Number() > 0;
-  if (!had_row) {
-    // If an email was given instead of an id, fail rather than suggest that the user was erased.
-    const Result<ReplyTree> holder = server.Ask({"USER.ID", request.ns, "email", request.id});
-    if (holder && !holder->text.empty())
-      return Fail(Code::kNotFound, "{} is the email of user {}, who was not erased: give the id",
-                  request.id, holder->text);
-  }
+  if (is_other) return give_id();
   const bool is_blocked = BlockOfUser(server, request.ns, request.id).is_aggregate();
   if (request.json)
     return fmt::format("{{\"had_row\":{}{}}}\n", had_row, is_blocked ? R"(,"blocked":true)" : "");

@@ -22,7 +22,11 @@ struct UsersRequest {
 
 /// The subcommands of `cloakroom-cli users`. Each returns the text to print.
 ///   errors  see Conversation::Ask
-///           kNotFound  the user to show does not exist, or the id to erase is a user's email
+///           kNotFound  the user to show does not exist, or the id to erase is an email or label
+///           kInvalid   several users have the label
+[[nodiscard]] Result<std::string> FindLabelledUsers(Conversation& server,
+                                                    const UsersRequest& request,
+                                                    FunctionRef<void(const std::string&)> warn);
 [[nodiscard]] Result<std::string> ListUserRows(Conversation& server, const UsersRequest& request);
 [[nodiscard]] Result<std::string> ShowUserRow(Conversation& server, const UsersRequest& request);
 [[nodiscard]] Result<std::string> EraseUserData(Conversation& server, const UsersRequest& request);

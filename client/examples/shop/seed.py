@@ -18,7 +18,7 @@ ACCOUNTS = {
     "shop": ("SHOP_PASSWORD", "+@session +@id +@user +@friend -@dangerous ns:shop "
                               "+subscribe +incr +expire +del ~shop:*"),
     "support": ("SUPPORT_PASSWORD", "+session.list +session.ended +session.revoke +user.id "
-                                    "+session.scan +user.count "
+                                    "+session.scan +session.blocked +user.count +time "
                                     "+session.namespaces +friend.list +cluster|status ns:*"),
 }
 PASSWORDS = ["SITE_PASSWORD", *(variable for variable, _ in ACCOUNTS.values())]

@@ -27,7 +27,7 @@ FAKE_REPLIES = """const [start, replies] = arguments, real = window.realFetch ??
     };"""
 
 
-class Pages(ShardsCase):
+class PagesCase(ShardsCase):
     @classmethod
     def setUpClass(cls):
         cls.page = cls.enterClassContext(Browser())
@@ -79,6 +79,8 @@ class Pages(ShardsCase):
             self.page.shoot(f"console-{name}-{look}")
             self.assertFalse(self.page.overflows(), look)
 
+
+class Pages(PagesCase):
     def test_console_lets_support_staff_find_a_user_and_end_sessions(self):
         port, call = single_server(self)
         firefox, safari = populate(call)
@@ -88,7 +90,7 @@ class Pages(ShardsCase):
         self.check_looks("login")
         page.errors()
         self.log_in("support")
-        self.assertEqual(page.texts("nav a"), ["Support", "Sessions"])
+        self.assertEqual(page.texts("nav a"), ["Support", "Sessions", "Logins"])
         for user, shown in [("nobody", "No user"), ("2", "User 2 shop"), ("CHLOÉ", "User 3 shop"),
                             ("ana@example.org", "Firefox on Windows")]:
             self.find(user, shown)
@@ -250,7 +252,7 @@ class Pages(ShardsCase):
         page.sees("Not blocked")
         self.assertIsNone(call("SESSION.BLOCKED", "shop", "USER", "ghost"))
 
-        call("ACL", "SETUSER", "support", "+session.blocked", "(+@all ns:wiki)")
+        call("ACL", "SETUSER", "support", "(+@all ns:wiki)")
         self.log_out()
         self.log_in("support")
         self.find("1", MARKUP)
@@ -345,7 +347,7 @@ class Pages(ShardsCase):
         page.fill(duration="forever\n")
         page.sees("Until No end")
 
-        call("ACL", "SETUSER", "support", "+session.block")
+        call("ACL", "SETUSER", "support", "+session.block", "-session.blocked")
         self.log_out()
         self.log_in("support")
         self.find("1", "replaces any earlier one")

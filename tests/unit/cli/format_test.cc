@@ -28,7 +28,7 @@ TEST(FormatTest, RelativeTimesAreRounded) {
 }
 
 TEST(FormatTest, TextWidthIsMeasuredInColumnsNotBytes) {
-  EXPECT_EQ(TextTable({{"é", "1"}, {"日本", "2"}}), "é     1\n日本  2\n");
+  EXPECT_EQ(TableText({{"é", "1"}, {"日本", "2"}}), "é     1\n日本  2\n");
   EXPECT_EQ(ShortenedText("日本日本", 8), "日本日本");
   EXPECT_EQ(ShortenedText("日本日本", 6), "日...");
 }

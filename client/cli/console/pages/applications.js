@@ -1,7 +1,8 @@
 // The Applications page: recent activity, quota and policy for each namespace.
 
 import { pageAddress } from './names.js';
-import { allowed, ask, askEach, isDenied, named, namespaces } from './store.js';
+import { mayIn } from './rights.js';
+import { allowed, ask, askEach, attempt, isDenied, named, namespaces } from './store.js';
 import { card, count, duration, facts, failure, gauge, h, live, make, number, pause, size }
   from './view.js';
 
@@ -11,6 +12,8 @@ import { card, count, duration, facts, failure, gauge, h, live, make, number, pa
 
 const STEP_MS = 2000;
 const SPAN_MS = 300_000;
+// A login's timeouts may count from its password check, which is a little earlier.
+const TOLERANCE_S = 30;
 
 /** @type {Map<string, Application>} */
 let applications = new Map(JSON.parse(sessionStorage.applications ?? '[]'));
@@ -95,35 +98,86 @@ function plot(title, kind, samples) {
     h('div.axis', h('small', `${duration(span / 1000)} ago`), h('small', 'now')));
 }
 
-/** @param {string} ns @param {Fields} stats @param {Fields} policy */
-function rules(ns, stats, policy) {
+/** A few sessions of users, or none if they cannot be read. @param {string} ns */
+async function someSessions(ns) {
+  /** @type {Fields[]} */
+  const sessions = [];
+  let [cursor, stepsLeft] = ['0', await mayIn(ns, 'filter') ? 20 : 0];
+  while (stepsLeft-- > 0 && sessions.length < 10) {
+    const page = await attempt('SESSION.SCAN', ns, 'CURSOR', cursor, 'COUNT', '100');
+    if (page instanceof Error) break;
+    sessions.push(...page[1].map(named).filter((/** @type {Fields} */ each) => each.user));
+    cursor = page[0];
+    if (cursor === '0') break;
+  }
+  return sessions;
+}
+
+/**
+ * Shows a timeout of the policy, or the one that sessions have instead.
+ * @param {number} seconds @param {number[]} actual the timeout of each sampled session
+ */
+function timeout(seconds, actual) {
+  const others = actual.filter(each => Math.abs(each - seconds) > TOLERANCE_S)
+    .sort((a, b) => a - b);
+  if (others.length === 0) return duration(seconds);
+  return h('span', duration(others[others.length >> 1], Math.round),
+    h('small', `in ${others.length < actual.length ? 'some' : 'all'} sampled sessions. `,
+      `The policy’s default is ${duration(seconds)}`));
+}
+
+/**
+ * @param {string} ns @param {Fields} stats @param {Fields} policy @param {Fields[]} sessions
+ */
+function rules(ns, stats, policy, sessions) {
+  // A remembered session outlasts its timeouts. Close to its end, a session's idle timeout is
+  // known only to be at least the time that is left.
+  const plain = sessions.filter(each => !each.remembered);
+  const idle = plain.map(({ seen, deadline, abs }) =>
+    Math.max((deadline - seen) / 1000, deadline < abs ? 0 : policy.idle));
+  const absolute = plain.map(({ created, auth_at, abs }) => [created, auth_at]
+    .map(start => (abs - start) / 1000)
+    .sort((a, b) => Math.abs(a - policy.abs) - Math.abs(b - policy.abs))[0]);
   return h('div', facts([
     ['Session quota',
       policy['max-sessions'] ? gauge(stats.live, policy['max-sessions'], number) : 'None'],
     ['Memory quota',
       policy['max-memory'] ? gauge(stats.bytes, policy['max-memory'], size) : 'None'],
-    ['Idle timeout', duration(policy.idle)],
-    ['Absolute timeout', duration(policy.abs)],
+    ['Idle timeout', timeout(policy.idle, idle)],
+    ['Absolute timeout', timeout(policy.abs, absolute)],
     ['Sessions per user', policy.max ? `${policy.max}, then ${policy['on-limit']}` : 'Unlimited'],
     ['History', policy.history ? duration(policy.history) : 'Off'],
-  ]), make('a.more', { href: pageAddress('applications', ns) }, 'View and edit the full policy'));
+  ]), h('small.more', 'The policy’s timeouts apply only where the store sets none of its own.'),
+  make('a.more', { href: pageAddress('applications', ns) }, 'View and edit the full policy'));
 }
 
-/** @param {[string, Application]} entry */
-function application([ns, { stats, policy, samples }]) {
+/** @param {[string, Application]} entry @param {Fields[]} sessions a few of its sessions */
+function application([ns, { stats, policy, samples }], sessions) {
   return card(h('bdi', ns),
     h('span.badges', h('span.badge', count(stats.anonymous, 'anonymous session')),
       h('span.badge', size(stats.bytes)),
       stats.refused > 0 && h('span.badge.bad', `${number(stats.refused)} refused by the quota`)),
     h('div.plots', plot('Sessions', 'live', samples), plot('Logins', 'logins', samples),
       plot('Logouts', 'logouts', samples)),
-    Array.isArray(policy) ? rules(ns, stats, named(policy))
+    Array.isArray(policy) ? rules(ns, stats, named(policy), sessions)
       : policy && !isDenied(policy) && failure(policy));
 }
 
-export const applicationsPage = () => live(500, async () => {
-  await sampled;
-  const note = h('small', 'The plots start at your login, and show the last five minutes.');
-  return applications.size > 0 ? [note, ...[...applications].map(application)]
-    : [h('p.card.empty', 'This account sees no namespace with sessions or a policy.')];
-});
+/** @param {boolean} showsLogins whether the account may open the Logins page */
+export function applicationsPage(showsLogins) {
+  /** @type {Map<string, Fields[]>} */
+  const sessions = new Map();
+  return live(500, async () => {
+    await sampled;
+    for (const [ns, { stats, policy }] of applications) {
+      if (Array.isArray(policy) && stats.live > stats.anonymous && !sessions.has(ns)) {
+        sessions.set(ns, await someSessions(ns));
+      }
+    }
+    const note = h('small', 'The plots start at your login, and show the last five minutes. ',
+      showsLogins && make('a', { href: '#logins' }, 'See the logins of the last hour and day'));
+    return applications.size > 0
+      ? [note, ...[...applications].map(each => application(each, sessions.get(each[0]) ?? []))]
+      : [h('p.card.empty', 'This account sees no namespace with sessions or a policy.')];
+  });
+}

@@ -80,8 +80,8 @@ const details = ({ reason, by, since, until }) => h('div',
     ['Until', until ? moment(until) : 'No end']]));
 
 /**
- * The card that shows and edits a user's block. It stays empty if there is no visible block and the
- * account may not set one.
+ * The card that shows and edits a user's block. It stays empty if the account may neither see nor
+ * change it.
  * @param {User} user @param {(isBlocked: boolean) => void} loaded
  * @param {() => void} sessionsEnded
  */
@@ -103,7 +103,7 @@ export function accessCard(user, loaded, sessionsEnded) {
           : h('small', 'This account may not see whether the user is blocked.',
             mayBlock && ' A new block replaces any earlier one, even a longer one.'));
     box.classList.toggle('blocked', Boolean(block));
-    place.replaceChildren(...reply || mayBlock || buttons.hasChildNodes() ? [box] : []);
+    place.replaceChildren(...reply !== undefined || buttons.hasChildNodes() ? [box] : []);
     loaded(Boolean(block));
   }
   /** @param {Node} notice */

@@ -1,6 +1,7 @@
-// The Cluster page: the slot ring, the nodes of each machine, slot migrations and warnings. Also
-// shows a standalone server.
+// The Cluster page: health and warnings, then the slot ring, slot migrations and the nodes of each
+// machine. Also shows a standalone server.
 
+import { Rates, slowLog, tiles, warningsOf } from './health.js';
 import { askEach, infoOf, isDenied, named } from './store.js';
 import { card, count, duration, facts, gauge, h, live, make, number, size, table }
   from './view.js';
@@ -113,16 +114,30 @@ function cluster(views) {
     table(['Node', 'Role', 'Shard', 'Lag', 'Memory', 'State'], here.map(node =>
       nodeRow(node, viewOf(shards.find(each => each.id === node.shard)?.primary)?.nodes ?? []))));
   });
-  /** @type {string[]} */
-  const warnings = status.warnings;
   return [
-    card('Shards', warnings.length > 0 ? h('span.badge.warn', count(warnings.length, 'warning'))
-      : h('span.badge.good', 'No warnings'),
-    h('div.shards', Array.isArray(status.arcs) && ring(status.arcs, byId, status.virtual_nodes),
-      table(['Shard', 'Primary', 'Slots', 'Epoch', 'State'],
-        shards.map(shard => shardRow(shard, byId.get(shard.primary)))))),
-    h('div.notices', moves(status), ...warnings.map(text => h('p.notice.warn', text))),
-    ...machines];
+    card('Shards', null,
+      h('div.shards', Array.isArray(status.arcs) && ring(status.arcs, byId, status.virtual_nodes),
+        table(['Shard', 'Primary', 'Slots', 'Epoch', 'State'],
+          shards.map(shard => shardRow(shard, byId.get(shard.primary)))))),
+    h('div.notices', moves(status)), ...machines];
+}
+
+/**
+ * @param {import('./health.js').Report[]} reports @param {Rates} rates
+ * @param {string[] | undefined} warnings undefined if the account cannot see them
+ */
+const health = (reports, rates, warnings) => [
+  card('Health', warnings && (warnings.length === 0 ? h('span.badge.good', 'No warnings')
+    : h('span.badge.warn', count(warnings.length, 'warning'))),
+  reports.length > 0 ? tiles(reports, rates) : h('small', 'This needs permission to run INFO.'),
+  h('div.notices', ...(warnings ?? []).map(text => h('p.notice.warn', text)))),
+  reports.length > 0 && slowLog(reports)];
+
+/** @param {Fields} answer a node's replies @returns {import('./health.js').Report} */
+function reportOf({ info: text, slow, status }) {
+  const [info, view] = [infoOf(text), typeof status === 'string' && JSON.parse(status)];
+  const self = view && view.nodes.find((/** @type {Fields} */ node) => node.id === view.self);
+  return { info, slow, name: self ? address(self) : `Port ${info.tcp_port}` };
 }
 
 /** @param {Record<string, string>} info */
@@ -145,7 +160,9 @@ const heard = status =>
 
 export function clusterPage() {
   const questions = new Map([['status', ['CLUSTER', 'STATUS']], ['arcs', ['CLUSTER', 'SHARDS']],
-    ['info', ['INFO', 'server', 'memory', 'replication', 'cluster']]]);
+    ['slow', ['SLOWLOG', 'GET']], ['info', ['INFO', 'server', 'clients', 'memory', 'stats',
+      'replication', 'commandstats', 'errorstats', 'latencystats', 'cluster', 'warnings']]]);
+  const rates = new Rates();
   return live(300, async () => {
     const names = [...questions.keys()];
     const answers = (await askEach([...questions.values()]))
@@ -159,11 +176,16 @@ export function clusterPage() {
     const views = answers.filter(each => typeof each.status === 'string')
       .map(each => ({ ...JSON.parse(each.status), arcs: each.arcs, info: infoOf(each.info) }))
       .sort((a, b) => b.version - a.version || heard(b) - heard(a) || a.self.localeCompare(b.self));
-    if (views.length > 0) return cluster(views);
-    const infos = answers.map(each => infoOf(each.info)).filter(info => info.role)
-      .sort((a, b) => a.run_id.localeCompare(b.run_id));
-    return [h('p.notice', infos[0]?.cluster_enabled === '0'
-      ? 'This server is not part of a cluster.'
-      : 'Shards and warnings need permission to run CLUSTER STATUS.'), ...infos.map(server)];
+    const reports = answers.map(reportOf).filter(each => each.info.role)
+      .sort((a, b) => a.info.run_id.localeCompare(b.info.run_id));
+    if (views.length > 0) return [...health(reports, rates, views[0].warnings), ...cluster(views)];
+    const infos = reports.map(each => each.info);
+    const isSingle = infos[0]?.cluster_enabled === '0';
+    const warnings = infos.flatMap(warningsOf);
+    const knowsAll = isSingle && infos.every(info => info.warning_count);
+    return [...health(reports, rates, knowsAll || warnings.length > 0 ? warnings : undefined),
+      h('p.notice', isSingle ? 'This server is not part of a cluster.'
+        : 'Shards and the cluster’s warnings need permission to run CLUSTER STATUS.'),
+      ...infos.map(server)];
   });
 }

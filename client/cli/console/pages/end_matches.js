@@ -1,16 +1,16 @@
 // The "End all matches" dialog: counts the sessions, asks for confirmation, ends them, and checks
 // that none is left.
 
-import { attempt, named, shareBefore } from './store.js';
-import { count, facts, failure, go, h, make, number, pause, percentBar, update } from './view.js';
+import { isTransient, named, revoke, serverTime, shareBefore } from './store.js';
+import {
+  count, facts, failure, go, h, make, number, pause, percentBar, reasonField, update,
+} from './view.js';
 
 /** @typedef {import('./view.js').Child} Child */
 
 const PAGE_SESSIONS = '2000';
 const ROUNDS_MAX = 3;
 const RETRY_MS = 10_000;
-// Transient errors from a failover or slot migration, after which a page can be retried.
-const TRANSIENT = /^(TRYAGAIN|PARTIAL|UNCERTAIN|CLUSTERDOWN|LOADING|The \w+ is unreachable)/;
 
 /** Runs commands over the sessions that match. */
 class Matches {
@@ -34,16 +34,16 @@ class Matches {
    * @param {string} label @param {string[]} command
    * @param {(result: any) => void} take gets each result, and each error
    */
-  async pass(label, [name, ...flags], take) {
+  async pass(label, [name, ...flags], take, reason = '') {
     let [cursor, giveUpAt] = ['0', Date.now() + RETRY_MS];
     for (;;) {
       if (this.isStopped) throw new Error('You stopped it.');
       this.showProgress(label, shareBefore(cursor));
-      const reply = await attempt(name, this.ns, 'CURSOR', cursor, 'COUNT', PAGE_SESSIONS,
+      const reply = await revoke(reason, name, this.ns, 'CURSOR', cursor, 'COUNT', PAGE_SESSIONS,
         ...flags, ...this.options);
       take(reply instanceof Error ? reply : reply[1]);
       if (reply instanceof Error) {
-        if (!TRANSIENT.test(reply.message) || Date.now() > giveUpAt) throw reply;
+        if (!isTransient(reply) || Date.now() > giveUpAt) throw reply;
         await pause(500);
       } else if (reply[0] === '0') return;
       else [cursor, giveUpAt] = [reply[0], Date.now() + RETRY_MS];
@@ -66,17 +66,19 @@ class Matches {
     return sums;
   }
 
-  /** Ends every match that exists now, or throws. Returns how many newer sessions match. */
-  async end() {
+  /**
+   * Ends every match that exists now, or throws. Returns how many newer sessions match.
+   * @param {string} reason
+   */
+  async end(reason) {
     // Without permission for TIME, newer sessions cannot be identified, so every match must end.
-    const now = await attempt('TIME');
-    const began = now instanceof Error ? Infinity : now[0] * 1000 + now[1] / 1000;
+    const began = await serverTime() ?? Infinity;
     // Repeat, because a pass misses a session that a rotation or login moves behind its cursor.
     for (let round = 1; ; ++round) {
       await this.pass('Ending…', ['SESSION.REVOKEMATCH'], ended => {
         if (ended instanceof Error) this.isEndedExact = false;
         else this.ended += ended;
-      });
+      }, reason);
       const { all, old } = await this.count('Checking that none is left…', began);
       if (old === 0) return all;
       if (round === ROUNDS_MAX) throw new Error(`The last check found ${count(old, 'session')}.`);
@@ -91,7 +93,7 @@ const warnOfLeaving = event => event.preventDefault();
 export async function endMatches(ns, conditions) {
   const dialog = /** @type {HTMLDialogElement} */ (
     make('dialog.card', { 'aria-label': 'End all matches' }));
-  const progress = h('div');
+  const [progress, reason] = [h('div'), reasonField()];
   let isEnding = false;
   const matches = new Matches(ns, conditions.flatMap(each => each.options), (label, share) => {
     matches.isStopped ||= !dialog.isConnected;
@@ -111,13 +113,14 @@ export async function endMatches(ns, conditions) {
   }
 
   async function end() {
+    if (!reason.input.reportValidity()) return;
     // Keep the dialog open across navigation until the result has been read. Closing it early only
     // stops the work.
     dialog.classList.add('lasting');
     isEnding = true;
     addEventListener('beforeunload', warnOfLeaving);
     show('Ending sessions', progress, 'Stop');
-    const newer = await matches.end().catch(error => error);
+    const newer = await matches.end(reason.input.value.trim()).catch(error => error);
     removeEventListener('beforeunload', warnOfLeaving);
     isEnding = false;
     const sum = (matches.isEndedExact ? 'Ended ' : 'Ended at least ')
@@ -143,9 +146,9 @@ export async function endMatches(ns, conditions) {
   try {
     const { all, anonymous } = await matches.count('Counting…');
     if (all === 0) return show('Nothing to end', h('p', 'No session matches.'), 'Close');
-    show(`End ${count(all, 'session')}?`, h('p',
+    show(`End ${count(all, 'session')}?`, h('div', h('p',
       anonymous > 0 && `This includes ${count(anonymous, 'anonymous session')}. `,
-      'Their data is lost. Users can log in again unless you block them.'),
+      'Their data is lost. Users can log in again unless you block them.'), reason.label),
     'Cancel', make('button.danger.solid', { click: end }, 'Yes, end them'));
   } catch (error) {
     show('Nothing was ended', failure(error, 'The matches cannot be counted. '), 'Close');

@@ -3,6 +3,7 @@
 import { accessPage, lacksAccessList } from './access.js';
 import { applicationsPage, startSampling } from './applications.js';
 import { clusterPage } from './cluster.js';
+import { loginsPage } from './logins.js';
 import { policyPage } from './policy.js';
 import { TRIALS, lacks } from './rights.js';
 import { sessionsPage } from './sessions.js';
@@ -47,7 +48,8 @@ async function showConsole() {
   const pages = {
     Support: words => supportPage(words, right => !denied.has(right)),
     Sessions: sessionsPage,
-    Applications: ([ns]) => ns ? policyPage(ns) : applicationsPage(),
+    Logins: loginsPage,
+    Applications: ([ns]) => ns ? policyPage(ns) : applicationsPage(!denied.has('Logins')),
     Cluster: clusterPage,
     Access: accessPage,
   };

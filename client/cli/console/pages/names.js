@@ -34,7 +34,7 @@ export const fullName = fields =>
   joined(fields, WHOLE) || joined(fields, FIRST, LAST) || fields.nickname || '';
 
 /** @param {string} text */
-const folded = text => text.normalize('NFKC').toLowerCase().toUpperCase();
+export const folded = text => text.normalize('NFKC').toLowerCase().toUpperCase();
 
 /**
  * Whether any field, or the combined first and last name, contains `text`.
@@ -49,6 +49,12 @@ export const userName = fields => fullName(fields) || fields.username || fields.
 /** @param {Fields} session */
 export const deviceName = session => named(session.meta)['agent in words'] || 'Unknown device';
 
+/** The label of a session's user, or ''. @param {Fields} session @returns {string} */
+export const labelOf = session => named(session.meta).user_label ?? '';
+
+/** The first label in a list of sessions. @param {any[][]} sessions */
+export const firstLabel = sessions => sessions.map(named).map(labelOf).find(Boolean) ?? '';
+
 /** @param {string} page @param {...string} words */
 export const pageAddress = (page, ...words) => `#${[page, ...words.map(encode)].join('.')}`;
 
@@ -57,3 +63,9 @@ export const pageAddress = (page, ...words) => `#${[page, ...words.map(encode)].
  *   id, "part" for a substring search, or "blocked" to list the blocked users
  */
 export const addressOf = (...words) => pageAddress('support', ...words);
+
+/** @typedef {Partial<Record<'ip' | 'before' | 'agent' | 'meta' | 'since', string>>} Filter */
+
+/** The Sessions page with a filter. @param {string} ns @param {Filter} filter */
+export const sessionsAddress = (ns, { ip = '', before = '', agent = '', meta = '', since = '' }) =>
+  pageAddress('sessions', ns, ip, before, agent, meta, since);

@@ -13,6 +13,7 @@ export const TRIALS = {
     ['USER.SCAN', ''], ['SESSION.SCAN', ''], ['SESSION.BLOCKED', ''], ['SESSION.BLOCK', '', ''],
     ['SESSION.UNBLOCK', '', '']],
   Sessions: [['SESSION.SCAN', '']],
+  Logins: [['SESSION.SCAN', '']],
   Applications: [['SESSION.STATS', '']],
   Cluster: [['INFO', 'cluster'], ['CLUSTER', 'SHARDS']],
 };
@@ -32,6 +33,7 @@ export async function lacks(commands) {
 // cursor 0.
 const NAMESPACE_TRIALS = {
   list: ['SESSION.LIST', ''],
+  ended: ['SESSION.ENDED', ''],
   end: ['SESSION.REVOKE', '', 'ALL'],
   seeUsers: ['USER.GET', ''],
   filter: ['SESSION.SCAN', 'COUNT', '1', 'BEFORE', '0'],

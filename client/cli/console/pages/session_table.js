@@ -1,10 +1,10 @@
 // The rows of the Sessions page: each session with its user's name and a button that ends it.
 
-import { ONLY_NAMES, addressOf, deviceName, fieldsOf, userName } from './names.js';
+import { ONLY_NAMES, addressOf, deviceName, fieldsOf, labelOf, userName } from './names.js';
 import { mayIn } from './rights.js';
-import { ask, attempt, named } from './store.js';
-import { confirmThen, failure, h, make, moment, table } from './view.js';
-import { addressList, boundBadge } from './whereabouts.js';
+import { ask, named, revoke } from './store.js';
+import { confirmLogout, failure, h, make, moment, table } from './view.js';
+import { addressList, remarks } from './whereabouts.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 
@@ -15,20 +15,22 @@ import { addressList, boundBadge } from './whereabouts.js';
  */
 const loginTime = ({ user, created, auth_at }) => user ? Math.min(created, auth_at) : created;
 
-/** @param {string} ns @param {string} id @param {Fields} record */
-function userCell(ns, id, record = {}) {
+/** @param {string} ns @param {Fields} session @param {Fields} record */
+function userCell(ns, session, record = {}) {
+  const [id, label] = [session.user, labelOf(session)];
   if (!id) return h('span.badge', 'Anonymous');
-  const name = userName(record);
-  const lines = [record.email !== name && record.email, name && `User ${id}`].filter(Boolean);
+  const name = userName(record) || label;
+  const lines = [...new Set([record.email, label, name && `User ${id}`])]
+    .filter(line => line && line !== name);
   return h('span', make('a', { href: addressOf(ns, id, 'id'), title: name || id },
     h('bdi', name || id)), ...lines.map(line => make('small', { title: line }, h('bdi', line))));
 }
 
-/** @param {Fields} session */
-function deviceCell(session) {
+/** @param {string} ns @param {Fields} session */
+function deviceCell(ns, session) {
   const { agent = '' } = named(session.meta);
   return make('span', { title: agent }, h('bdi', deviceName(session)),
-    agent !== deviceName(session) && h('small', h('bdi', agent)), boundBadge(session));
+    agent !== deviceName(session) && h('small', h('bdi', agent)), remarks(ns, session));
 }
 
 /**
@@ -58,12 +60,12 @@ export async function sessionTable(ns, notice) {
     redraw();
   }
 
-  /** @param {Fields} session @param {() => void} redraw */
-  async function end({ user, handle }, redraw) {
+  /** @param {Fields} session @param {string} reason @param {() => void} redraw */
+  async function end({ user, handle }, reason, redraw) {
     notice.replaceChildren();
     outcomes.set(handle, 'Ending…');
     redraw();
-    const reply = await attempt('SESSION.REVOKE', ns, user, 'HANDLE', '1', handle);
+    const reply = await revoke(reason, 'SESSION.REVOKE', ns, user, 'HANDLE', '1', handle);
     if (reply instanceof Error) {
       outcomes.delete(handle);
       notice.replaceChildren(
@@ -80,9 +82,8 @@ export async function sessionTable(ns, notice) {
     const { value } = /** @type {HTMLButtonElement} */ (event.currentTarget);
     const session = shown.find(each => each.handle === value);
     if (!session) return;
-    confirmThen('End this session?', h('span', 'User ', h('bdi', session.user),
-      ' will be logged out of ', h('bdi', ns), ' on ', h('bdi', deviceName(session)), '.'),
-    'Yes, log out', () => end(session, redraw));
+    confirmLogout('End this session?', { ns, id: session.user }, deviceName(session),
+      reason => end(session, reason, redraw));
   }
 
   return (rows, redraw) => {
@@ -96,7 +97,7 @@ export async function sessionTable(ns, notice) {
         'aria-label': `End: user ${session.user} on ${deviceName(session)}`,
       }, 'End');
     return table(['User', 'Device', 'Address', 'Logged in', 'Last used', ...mayEnd ? [''] : []],
-      shown.map(each => [userCell(ns, each.user, records.get(each.user)), deviceCell(each),
+      shown.map(each => [userCell(ns, each, records.get(each.user)), deviceCell(ns, each),
         addressList(each), moment(loginTime(each)), moment(each.seen),
         ...mayEnd ? [endCell(each)] : []]));
   };

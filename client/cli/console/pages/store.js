@@ -3,7 +3,7 @@
 /** @typedef {Record<string, any>} Fields */
 
 const BATCH_COMMANDS = 100;
-const CURSOR_END = 2 ** 53;  // the 14 highest bits of a cursor are its slot
+export const CURSOR_END = 2 ** 53;  // the 14 highest bits of a cursor are its slot
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /**
@@ -121,13 +121,41 @@ export const read = async (...words) => allowed((await ask([words]))[0]);
 /** Runs a command, and returns its reply or an Error. Never throws. @param {...string} words */
 export const attempt = (...words) => ask([words]).then(([reply]) => reply, error => error);
 
+/**
+ * Like `attempt`, for a command that ends sessions. An older node ends them without the reason.
+ * @param {string} reason @param {...string} words
+ */
+export async function revoke(reason, ...words) {
+  const reply = reason ? await attempt(...words, 'REASON', reason) : undefined;
+  return reason && !isUnsupported(reply) ? reply : attempt(...words);
+}
+
+/**
+ * Has the gateway work on a summary of logins for a moment. Never throws.
+ * @param {string[]} words an id for the summary, the namespace, the present time, and the earliest
+ *   login to rank
+ * @returns {Promise<number | any[] | Error>} the progress in thousandths, or the result
+ */
+export const summarize = words =>
+  post('summary', packed(words)).then(text => unpacked(JSON.parse(text)), error => error);
+
+/** The server's unix time, or undefined if the account may not read it. */
+export async function serverTime() {
+  const time = await attempt('TIME');
+  return time instanceof Error ? undefined : time[0] * 1000 + time[1] / 1000;
+}
+
+/** Whether a failover or slot migration has caused an error, so that a retry may succeed. */
+export const isTransient = (/** @type {Error} */ error) =>
+  /^(TRYAGAIN|PARTIAL|UNCERTAIN|CLUSTERDOWN|LOADING|The \w+ is unreachable)/.test(error.message);
+
 /** @param {any[]} flat alternating names and values @returns {Fields} */
 export const named = flat =>
   Object.fromEntries(flat.flatMap((name, i) => i % 2 ? [] : [[name, flat[i + 1]]]));
 
 /** @param {unknown} reply the reply to INFO @returns {Record<string, string>} */
 export function infoOf(reply) {
-  const lines = typeof reply === 'string' ? reply.matchAll(/^(\w+):(.*)$/gm) : [];
+  const lines = typeof reply === 'string' ? reply.matchAll(/^([\w.|-]+):(.*)$/gm) : [];
   return Object.fromEntries(Array.from(lines, line => line.slice(1)));
 }
 

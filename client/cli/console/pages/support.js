@@ -6,7 +6,7 @@ import { pagedList } from './paged_list.js';
 import { mayIn } from './rights.js';
 import { allowed, ask, attempt, isDenied, named, namespaces } from './store.js';
 import { userPage } from './user.js';
-import { blockedUsers, loggedIn, tableUsers } from './user_list.js';
+import { blockedUsers, labelledUsers, labelsOf, loggedIn, tableUsers } from './user_list.js';
 import { card, count, field, form, go, h, later, make, namespaceField } from './view.js';
 
 /** @typedef {import('./user.js').Rights} Rights */
@@ -53,27 +53,49 @@ async function exactResult(ns, text, found, may) {
         `, by ${kind}`)))));
   }
   const [[id, kind]] = found;
-  return userPage({ ns, id }, kind === 'id' ? '' : text, may);
+  if (kind === 'id') return userPage({ ns, id }, '', may);
+  // Where logins have labels, the email of a record can also be the label of somebody else.
+  const [label] = await labelsOf(ns, [id]);
+  if (!label) return userPage({ ns, id }, text, may);
+  const source = { ...labelledUsers(ns, text), known: [[id, label]] };
+  return pagedList(source, () => [...source.exact].some(other => other !== id) ? undefined
+    : userPage({ ns, id }, text, may));
 }
 
 /**
  * The "no user found" message. It offers a block, because unknown users can be blocked too.
- * @param {string} ns @param {string} text
+ * @param {string} ns @param {string} text @param {string} caveat
  */
-const nobody = async (ns, text) => h('p.card.empty', 'No user ',
+const nobody = async (ns, text, caveat) => h('p.card.empty', 'No user ',
   text && h('span', '“', h('bdi', text), '” '), 'was found in ', h('bdi', ns), '. ',
+  caveat && `${caveat} `,
   text && await mayIn(ns, 'block')
     && make('a', { href: addressOf(ns, text, 'id') }, 'Open this id to block it'));
 
 /**
  * Lists the logged-in users when there is no user table to list.
- * @param {string} ns @param {string} text
+ * @param {string} ns @param {string} text @param {string} caveat
  */
-const withoutTable = async (ns, text) => pagedList(await loggedIn(ns, text), size => {
-  if (size === 0 || (text && !size)) return nobody(ns, text);
+const withoutTable = async (ns, text, caveat) => pagedList(await loggedIn(ns, text), size => {
+  if (size === 0 || (text && !size)) return nobody(ns, text, caveat);
   return size ? undefined : Promise.resolve(h('p.empty',
     'This account may not list who is logged in here. Find a user by id, email or username.'));
 });
+
+/**
+ * Searches the labels. It opens a user who is the only result and has exactly this label.
+ * @param {string} ns @param {string} text @param {Rights} may
+ * @param {(ns: string, text: string, caveat: string) => Promise<Node>} otherwise if none matches
+ */
+async function byLabel(ns, text, may, otherwise) {
+  if (!text) return otherwise(ns, text, '');
+  const source = labelledUsers(ns, text);
+  return pagedList(source, size => {
+    if (!size) return otherwise(ns, text, source.caveat);
+    const [id] = source.exact;
+    return size === 1 && id ? userPage({ ns, id }, '', may) : undefined;
+  });
+}
 
 /** @param {string[]} words @param {Rights} may */
 async function result([ns, text = '', kind], may) {
@@ -91,14 +113,14 @@ async function result([ns, text = '', kind], may) {
     await exactResult(ns, text, found, may));
   }
   const total = await attempt('USER.COUNT', ns);
-  if (total === 0) return withoutTable(ns, text);
+  if (total === 0) return byLabel(ns, text, may, withoutTable);
   return pagedList(await tableUsers(ns, text, total, [...found.keys()]), size => {
     if (size !== undefined && size > found.size) return undefined;
     if (found.size > 0) return exactResult(ns, text, found, may);
-    if (size === 0 && total > 0) return nobody(ns, text);
-    return withoutTable(ns, text).then(list => h('div.stack', total > 0 && h('p.notice',
-      `The table has ${count(total, 'user')}. This account may not list them, and finds them `
-      + 'by an exact id, email or username.'), list));
+    if (size === 0 && total > 0) return byLabel(ns, text, may, nobody);
+    return byLabel(ns, text, may, withoutTable).then(list => h('div.stack', total > 0
+      && h('p.notice', `The table has ${count(total, 'user')}. This account may not list them, `
+        + 'and finds them by an exact id, email or username.'), list));
   });
 }
 
@@ -115,8 +137,8 @@ function searchForm(words, names) {
   }
   return form('form.card.search', ({ ns: name, user }) => go(addressOf(name, user.trim() || user)),
     namespaceField(ns, names),
-    field('User', { name: 'user', value: text, placeholder: 'Id, or part of an email or name',
-      maxlength: '1024', autocomplete: 'off' }),
+    field('User', { name: 'user', value: text, maxlength: '1024', autocomplete: 'off',
+      placeholder: 'Id, or part of an email, name or label' }),
     h('button.solid', 'Find'), chips);
 }
 

@@ -2,10 +2,12 @@
 
 import { accessCard } from './block.js';
 import { fieldsCard } from './fields.js';
-import { ONLY_NAMES, addressOf, deviceName, fieldsOf, userName } from './names.js';
-import { allowed, ask, attempt, isDenied, isUnsupported, named, read } from './store.js';
-import { card, confirmThen, count, failure, h, later, make, moment, table } from './view.js';
-import { addressList, boundBadge } from './whereabouts.js';
+import { ONLY_NAMES, addressOf, deviceName, fieldsOf, firstLabel, userName } from './names.js';
+import { impersonations } from './sessions.js';
+import { allowed, ask, attempt, isDenied, isUnsupported, named, read, revoke } from './store.js';
+import { card, confirmLogout, confirmThen, count, failure, h, later, make, moment, table }
+  from './view.js';
+import { addressList, hasLostId, remarks } from './whereabouts.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 /** @typedef {{ns: string, id: string}} User */
@@ -25,13 +27,26 @@ const REASONS = {
 const byAccount = name => make('span', { title: `The account ${name}` },
   name === 'default' ? ' by the account “default”' : ` by ${name}`);
 
-/** @param {Fields} session */
-function deviceCells(session) {
+/** @param {Fields} record a session in the history */
+function whyCell({ reason, by, detail }) {
+  // A drop-in store renews an id by ending one session and saving another.
+  const isRenewal = reason === 'logout' && detail === 'session id replaced';
+  return h('span', h('span.badge', isRenewal ? 'Renewed' : REASONS[reason] ?? reason,
+    by && byAccount(by)), detail && h('small.detail', h('bdi', detail)));
+}
+
+/** @param {string} ns @param {Fields} session */
+function deviceCells(ns, session) {
   const { agent = '' } = named(session.meta);
   return [h('span', make('bdi.device', { title: agent }, deviceName(session)),
-    h('small', h('code', session.handle)), boundBadge(session)),
+    h('small', h('code', session.handle)), remarks(ns, session)),
   addressList(session), moment(session.created)];
 }
+
+/** @param {any[][]} sessions */
+const lostIdNotice = sessions => sessions.map(named).some(hasLostId) && h('p.notice.warn',
+  'A device sent a replaced id after its last use. Its browser has probably lost the reply with ',
+  'the new id, which logs it out, or somebody has a copy of the old one.');
 
 /**
  * Shows the results of a paginated command. Returns undefined if the account may not run it.
@@ -53,47 +68,57 @@ async function paged(command, draw) {
   return load('0', []);
 }
 
-/** @param {User} user @param {((...which: string[]) => void) | false} revoke */
-async function devices({ ns, id }, revoke) {
+/**
+ * @param {User} user @param {((reason: string, ...which: string[]) => void) | false} end
+ * @param {(label: string) => void} showLabel
+ */
+async function devices({ ns, id }, end, showLabel) {
   /** @param {string} label @param {string} question @param {string} of @param {string[]} which */
-  const button = (label, question, of, which) => revoke && make('button.danger', {
+  const button = (label, question, of, which) => end && make('button.danger', {
     'aria-label': `${label}: ${of}`,
-    click: () => confirmThen(question, h('span', 'User ', h('bdi', id), ' will be logged out of ',
-      h('bdi', ns), ' on ', h('bdi', of), '.'), 'Yes, log out', () => revoke(...which)),
+    click: () => confirmLogout(question, { ns, id }, of, reason => end(reason, ...which)),
   }, label);
-  const list = await paged(['SESSION.LIST', ns, id], async sessions => sessions.length === 0
-    ? h('p.empty', 'Not logged in anywhere.')
-    : table(['Device', 'Address', 'Logged in', 'Last used', 'Ends', ''],
+  const list = await paged(['SESSION.LIST', ns, id], async sessions => {
+    if (sessions.length === 0) return h('p.empty', 'Not logged in anywhere.');
+    showLabel(firstLabel(sessions));
+    return h('div', table(['Device', 'Address', 'Logged in', 'Last used', 'Ends', ''],
       sessions.map(named).map(each => [
-        ...deviceCells(each), moment(each.seen), moment(each.deadline),
-        button('End', 'End this session?', deviceName(each), ['HANDLE', '1', each.handle])]))
-  ).catch(failure);
+        ...deviceCells(ns, each), moment(each.seen), moment(each.deadline),
+        button('End', 'End this session?', deviceName(each), ['HANDLE', '1', each.handle])])),
+    lostIdNotice(sessions));
+  }).catch(failure);
   return card('Devices', button('End all sessions', 'End all sessions?', 'all devices', ['ALL']),
     list ?? h('p.empty', 'This account may not list them.'));
 }
 
-/** @param {User} user */
-async function ended({ ns, id }) {
+/** @param {User} user @param {(label: string) => void} showLabel */
+async function ended({ ns, id }, showLabel) {
   const reply = await attempt('SESSION.ENDED', ns, id, 'WITHCUT');
   /** @type {{sessions?: any[][], cut?: number, max?: number}} */
   const { sessions, cut, max } = isUnsupported(reply)
     ? { sessions: await read('SESSION.ENDED', ns, id) } : named(allowed(reply) ?? []);
-  return sessions && card('Ended sessions', null, sessions.length === 0
+  if (!sessions) return null;
+  showLabel(firstLabel(sessions));
+  return card('Ended sessions', null, sessions.length === 0
     ? h('p.empty', 'None recorded. The policy’s “history” sets how long they are kept.')
     : table(['Device', 'Address', 'Logged in', 'Ended', 'Why'], sessions.map(named).map(each => [
-      ...deviceCells(each), moment(each.ended),
-      h('span.badge', REASONS[each.reason] ?? each.reason, each.by && byAccount(each.by))])),
-  cut === 1 && h('p.notice.warn', sessions.length === max
+      ...deviceCells(ns, each), moment(each.ended), whyCell(each)])),
+  lostIdNotice(sessions), cut === 1 && h('p.notice.warn', sessions.length === max
     ? 'This list is cut: older sessions were dropped. '
       + `The policy’s “history-max” keeps ${max} per user.`
     : 'This list may be cut: records were dropped for “maxmemory” or “history-max”.'));
 }
 
-/** @param {User} user @param {boolean} withNames */
+/**
+ * The user's friends and requests. It is empty if there are none, as on sites without friendships.
+ * @param {User} user @param {boolean} withNames
+ */
 async function friends({ ns, id }, withNames) {
+  let hasAny = false;
   /** @param {any[][]} pairs */
   async function draw(pairs) {
     if (pairs.length === 0) return h('small', 'None.');
+    hasAny = true;
     const rows = await ask((withNames ? pairs : [])
       .map(([other]) => ['USER.GET', ns, other, ...ONLY_NAMES]));
     return h('ul.chips', ...pairs.map(([other, since], i) => h('li', make('a', {
@@ -102,7 +127,8 @@ async function friends({ ns, id }, withNames) {
   }
   const [list, received, sent] = await Promise.all(['friends', 'received', 'sent']
     .map(state => paged(['FRIEND.LIST', ns, id, 'STATE', state], draw)));
-  return list && h('div.columns', card('Friends', null, list),
+  if (!hasAny) return null;
+  return h('div.columns', card('Friends', null, list),
     card('Requests received', null, received), card('Requests sent', null, sent));
 }
 
@@ -143,25 +169,35 @@ export async function userPage(user, foundBy, may) {
   const [notice, sessions] = [make('div', { role: 'status', tabindex: -1 }), h('div.stack')];
   const [title, place, content] = [h('div.badges'), h('div'), h('div.stack')];
   let isBlocked = false;
-  const showSessions = () =>
-    sessions.replaceChildren(later(devices(user, may('revoke') && revoke)), later(ended(user)));
-  /** @param {unknown} current the user's row */
-  function showTitle(current) {
-    const name = userName(fieldsOf(current));
+  /** The labels in the live and in the ended sessions. */
+  const labels = ['', ''];
+  let record = row;
+  const lacksRecord = row === null && await attempt('USER.COUNT', user.ns) > 0;
+  function showTitle() {
+    const label = labels.find(Boolean);
+    const name = userName(fieldsOf(record)) || label;
+    const badges = [name && `User ${user.id}`, label !== name && label, user.ns,
+      !record && !label && foundBy, lacksRecord && 'Not in the user table'];
     title.replaceChildren(h('h2', h('bdi', name || `User ${user.id}`)),
-      ...[name && `User ${user.id}`, user.ns, !current && foundBy,
-        current === null && 'Not in the user table'].filter(Boolean)
-        .map(text => h('span.badge', text)), place);
+      ...badges.filter(Boolean).map(text => h('span.badge', text)), place);
   }
+  /** @param {number} i */
+  const showLabel = i => (/** @type {string} */ label) => {
+    labels[i] = label;
+    showTitle();
+  };
+  const showSessions = () => sessions.replaceChildren(
+    later(devices(user, may('revoke') && end, showLabel(0))), later(impersonations(user)),
+    later(ended(user, showLabel(1))));
   /** @param {string} text */
   function begin(text) {
     notice.replaceChildren(h('p.notice', text));
     notice.focus();
   }
-  /** @param {...string} which */
-  async function revoke(...which) {
+  /** @param {string} reason @param {...string} which */
+  async function end(reason, ...which) {
     begin('Ending…');
-    const reply = await attempt('SESSION.REVOKE', user.ns, user.id, ...which);
+    const reply = await revoke(reason, 'SESSION.REVOKE', user.ns, user.id, ...which);
     notice.replaceChildren(reply instanceof Error
       ? failure(reply, 'Failed: the user may still be logged in. Try again. ')
       : h('p.notice.good', `Ended ${count(reply, 'session')}.`));
@@ -179,14 +215,17 @@ export async function userPage(user, foundBy, may) {
       notice.replaceChildren(failure(error, 'Failed: data of the user may remain. Try again. '));
     }
   });
-  showTitle(row);
+  showTitle();
   showSessions();
   placeOf(user).then(text => text && place.append(h('span.badge', text)), () => {});
   content.append(
     h('div.person', title,
       may('erase') && make('button.danger', { click: confirmErase }, 'Erase user')),
     accessCard(user, blocked => { isBlocked = blocked; }, showSessions),
-    h('div', row && fieldsCard(user, row, may('edit'), showTitle)),
+    h('div', row && fieldsCard(user, row, may('edit'), saved => {
+      record = saved;
+      showTitle();
+    })),
     sessions, later(friends(user, row !== undefined)));
   return h('div.stack', notice, content);
 }

@@ -1,10 +1,12 @@
-// The three user lists: all user records, logged-in users and blocked users.
+// The user lists: all user records, users with a label, logged-in users and blocked users.
 
 import {
-  LAST, NAME_FIELDS, ONLY_NAMES, addressOf, deviceName, fieldsOf, fullName, hasText,
+  LAST, NAME_FIELDS, ONLY_NAMES, addressOf, deviceName, fieldsOf, firstLabel, folded, fullName,
+  hasText, labelOf,
 } from './names.js';
 import { mayIn } from './rights.js';
-import { allowed, ask, attempt, named, read } from './store.js';
+import { CURSOR_END, allowed, ask, attempt, isDenied, isUnsupported, named, read }
+  from './store.js';
 import { h, make, moment, table } from './view.js';
 
 /** @typedef {import('./paged_list.js').Source} Source */
@@ -12,6 +14,7 @@ import { h, make, moment, table } from './view.js';
 
 const MATCHES_MAX = 8;
 const SAMPLE_USERS = 1000;
+const LABEL_PAGE_SESSIONS = '5000';
 /** @type {Record<string, string>} */
 const TONES = { Blocked: 'bad', 'Logged in': 'good', 'Logged out': '', Unknown: 'warn' };
 
@@ -84,6 +87,25 @@ async function statuses(ns, ids) {
 }
 
 /**
+ * Returns a function that appends a cell to each row of a page. It loads the missing values, and
+ * then redraws the page.
+ * @param {(ids: string[]) => Promise<string[]>} load @param {(value?: string) => unknown} cell
+ */
+function lazyColumn(load, cell) {
+  /** @type {Map<string, string>} */
+  const values = new Map();
+  /** @param {Row[]} rows @param {() => void} redraw */
+  return (rows, redraw) => {
+    const fresh = rows.map(([id]) => id).filter(id => !values.has(id));
+    for (const id of fresh) values.set(id, '');
+    if (fresh.length > 0) {
+      load(fresh).then(all => all.forEach((each, i) => values.set(fresh[i], each))).then(redraw);
+    }
+    return rows.map(row => [...row, cell(values.get(row[0]))]);
+  };
+}
+
+/**
  * Lists the users in `ids`, followed by the user records whose email or name contains `text`.
  * @param {string} ns @param {string} text @param {unknown} total @param {string[]} ids
  * @returns {Promise<Source>}
@@ -96,21 +118,12 @@ export async function tableUsers(ns, text, total, ids) {
   }
   const match = text ? await matchOptions(ns, text) : [];
   const known = await ask(ids.map(id => ['USER.GET', ns, id, ...ONLY_NAMES]));
-  /** @type {Map<string, string>} */
-  const status = new Map();
+  const withStatus = lazyColumn(fresh => statuses(ns, fresh), badge);
   return {
     title: 'Users', noun: text ? 'result' : 'user', unit: 'user', total: Number(total),
     known: ids.map((id, i) => row(id, known[i])),
-    table(rows, redraw) {
-      const fresh = rows.map(([id]) => id).filter(id => !status.has(id));
-      for (const id of fresh) status.set(id, '');
-      if (fresh.length > 0) {
-        statuses(ns, fresh).then(all => all.forEach((each, i) => status.set(fresh[i], each)))
-          .then(redraw);
-      }
-      return usersTable(ns, ['Id', 'Email', 'Username', 'Name', 'Status'],
-        rows.map(each => [...each, badge(status.get(each[0]))]), ids);
-    },
+    table: (rows, redraw) =>
+      usersTable(ns, ['Id', 'Email', 'Username', 'Name', 'Status'], withStatus(rows, redraw), ids),
     async step(...options) {
       /** @type {[string, any[][], number?] | undefined} */
       const page = await scan(['USER.SCAN', ns, ...options, ...ONLY_NAMES], match);
@@ -118,6 +131,57 @@ export async function tableUsers(ns, text, total, ids) {
       const isMatched = page[2] !== undefined && !/\s/.test(text);
       const users = page[1].filter(user => isMatched || hasText(fieldsOf(user), text));
       return [page[0], users.map(user => row(named(user).id, user)), page[2] ?? page[1].length];
+    },
+  };
+}
+
+/** Says why the history was not searched, or returns ''. @param {any} reply */
+function historyGap(reply) {
+  if (isUnsupported(reply)) return 'A search of the history needs version 0.7.0 on all nodes';
+  if (isDenied(reply)) return 'This account may not read the history';
+  return reply.message?.startsWith('NOHISTORY') ? 'This namespace keeps no history' : '';
+}
+
+/**
+ * Lists the users whose label contains `text`. It scans the sessions, and then the history.
+ * @param {string} ns @param {string} text
+ * @returns {Source & {exact: Set<string>, caveat: string}} also the ids whose label is `text`, and
+ *   why the search was incomplete
+ */
+export function labelledUsers(ns, text) {
+  const withStatus = lazyColumn(ids => statuses(ns, ids), badge);
+  const parts = [[], ['ENDED']];
+  let [part, cursor] = [0, '0'];
+  /** The newest label of each user. @type {Map<string, string>} */
+  const labels = new Map();
+  return {
+    title: 'Users with a matching label', noun: 'result', unit: 'session', known: [], total: NaN,
+    exact: new Set(), caveat: '',
+    table(rows, redraw) {
+      return h('div', usersTable(ns, ['Id', 'Label', 'Status'], withStatus(rows, redraw),
+        [...this.exact]), this.caveat && h('p.notice', this.caveat));
+    },
+    async step() {
+      const page = await attempt('SESSION.SCAN', ns, 'CURSOR', cursor, 'COUNT', LABEL_PAGE_SESSIONS,
+        'ALL', ...parts[part], 'LABEL', text);
+      if (part === 0 && isDenied(page)) return undefined;
+      if (historyGap(page)) {
+        this.caveat = `${historyGap(page)}, so only logged-in users were searched by label.`;
+        return ['0', [], NaN];
+      }
+      /** @type {import('./store.js').Fields[]} */
+      const sessions = allowed(page)[1].map(named).filter((/** @type {any} */ each) => each.user);
+      for (const each of sessions) {
+        const isExact = folded(labelOf(each)) === folded(text);
+        if (isExact) this.exact.add(each.user);
+        if (isExact || !labels.has(each.user)) labels.set(each.user, labelOf(each));
+      }
+      cursor = page[0];
+      if (cursor === '0') part += 1;
+      // The list draws its progress from the cursor, so each part gets half of the range.
+      const both = Math.ceil((part * CURSOR_END + Number(cursor)) / parts.length);
+      return [part === parts.length ? '0' : String(both),
+        sessions.map(({ user }) => [user, labels.get(user)]), NaN];
     },
   };
 }
@@ -132,33 +196,51 @@ export async function sessionCount(ns) {
 }
 
 /**
- * Lists the logged-in users whose id contains `text`. Each is shown with one device.
+ * Lists the logged-in users whose id or label contains `text`. Each is shown with one device.
  * @param {string} ns @param {string} text @returns {Promise<Source>}
  */
 export async function loggedIn(ns, text) {
   return {
     title: 'Logged in', noun: text ? 'result' : 'user', unit: 'session', known: [],
     total: await sessionCount(ns),
-    table: rows => usersTable(ns, ['User', 'One of the devices', 'Address'], rows),
+    table: rows => usersTable(ns, ['User', 'Label', 'One of the devices', 'Address'], rows),
     async step(...options) {
       /** @type {[string, any[][]] | undefined} */
       const page = await scan(['SESSION.SCAN', ns, ...options], ['ALL']);
       return page && [page[0], page[1].map(named)
-        .filter(({ user }) => user && user.toLowerCase().includes(text.toLowerCase()))
-        .map(each => [each.user, deviceName(each), named(each.meta).ip]), page[1].length];
+        .filter(each => each.user && hasText({ id: each.user, label: labelOf(each) }, text))
+        .map(each => [each.user, labelOf(each), deviceName(each), named(each.meta).ip]),
+      page[1].length];
     },
   };
 }
 
+/**
+ * The label of each user, from a live or an ended session.
+ * @param {string} ns @param {string[]} ids
+ */
+export async function labelsOf(ns, ids) {
+  const [mayList, mayEnded] = await Promise.all([mayIn(ns, 'list'), mayIn(ns, 'ended')]);
+  const [lists, histories] = await Promise.all([
+    mayList ? ids.map(id => ['SESSION.LIST', ns, id, 'COUNT', '10']) : [],
+    mayEnded ? ids.map(id => ['SESSION.ENDED', ns, id]) : [],
+  ].map(commands => ask(commands).catch(() => [])));
+  return ids.map((_, i) => firstLabel([lists[i]?.[1], histories[i]].filter(Array.isArray).flat()));
+}
+
 /** The blocked users, with or without a record. @param {string} ns @returns {Source} */
-export const blockedUsers = ns => ({
-  title: 'Blocked users', noun: 'user', unit: 'block', known: [], total: NaN,
-  table: rows => usersTable(ns, ['User', 'Reason', 'Blocked by account', 'Since', 'Until'],
-    rows.map(([user, { reason, by, since, until }]) =>
-      [user, reason, h('bdi', by), moment(since), until ? moment(until) : h('span', 'No end')])),
-  async step(...options) {
-    /** @type {[string, any[][]] | undefined} */
-    const page = await read('SESSION.BLOCKED', ns, ...options);
-    return page && [page[0], page[1].map(named).map(block => [block.user, block]), NaN];
-  },
-});
+export function blockedUsers(ns) {
+  const withLabel = lazyColumn(ids => labelsOf(ns, ids), label => label);
+  return {
+    title: 'Blocked users', noun: 'user', unit: 'block', known: [], total: NaN,
+    table: (rows, redraw) => usersTable(ns,
+      ['User', 'Label', 'Reason', 'Blocked by account', 'Since', 'Until'],
+      withLabel(rows, redraw).map(([user, { reason, by, since, until }, label]) => [user, label,
+        reason, h('bdi', by), moment(since), until ? moment(until) : h('span', 'No end')])),
+    async step(...options) {
+      /** @type {[string, any[][]] | undefined} */
+      const page = await read('SESSION.BLOCKED', ns, ...options);
+      return page && [page[0], page[1].map(named).map(block => [block.user, block]), NaN];
+    },
+  };
+}

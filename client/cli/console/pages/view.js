@@ -3,6 +3,7 @@
 /** @typedef {Node | string | false | null | undefined} Child */
 
 const SVG_TAGS = ['svg', 'circle', 'path', 'text', 'title'];
+const REASON_BYTES_MAX = 200;
 
 /**
  * Escapes invalid UTF-8 bytes as \xHH, and characters that can reorder other text as \uHHHH.
@@ -138,15 +139,44 @@ export const form = (kind, submit, ...children) => make(kind, {
   },
 }, ...children);
 
-/** @param {string} question @param {Child} detail @param {string} yes @param {() => void} act */
-export function confirmThen(question, detail, yes, act) {
+/** The input for the reason of a revocation. */
+export function reasonField() {
+  const label = field('Reason (optional)', { name: 'why', autocomplete: 'off' },
+    'It is shown in the history and the audit log, and the application can read it.');
+  const input = /** @type {HTMLInputElement} */ (label.querySelector('input'));
+  input.oninput = () => input.setCustomValidity(
+    new Blob([input.value]).size > REASON_BYTES_MAX ? `At most ${REASON_BYTES_MAX} bytes.` : '');
+  return { label, input };
+}
+
+/**
+ * @param {string} question @param {Child} detail @param {string} yes @param {() => void} act
+ * @param {ReturnType<typeof reasonField>} [reason]
+ */
+export function confirmThen(question, detail, yes, act, reason) {
   const dialog = /** @type {HTMLDialogElement} */ (
     make('dialog.card', { 'aria-label': question, close: () => dialog.remove() }));
-  dialog.append(h('h2', question), h('p', detail), h('div.buttons',
+  function click() {
+    if (reason && !reason.input.reportValidity()) return;
+    dialog.close();
+    act();
+  }
+  dialog.append(h('h2', question), h('p', detail), reason?.label ?? '', h('div.buttons',
     make('button', { autofocus: '', click: () => dialog.close() }, 'Cancel'),
-    make('button.danger.solid', { click() { dialog.close(); act(); } }, yes)));
+    make('button.danger.solid', { click }, yes)));
   document.body.append(dialog);
   dialog.showModal();
+}
+
+/**
+ * Asks whether to log a user out, and why.
+ * @param {string} question @param {{ns: string, id: string}} user @param {string} device
+ * @param {(reason: string) => void} act
+ */
+export function confirmLogout(question, { ns, id }, device, act) {
+  const reason = reasonField();
+  confirmThen(question, h('span', 'User ', h('bdi', id), ' will be logged out of ', h('bdi', ns),
+    ' on ', h('bdi', device), '.'), 'Yes, log out', () => act(reason.input.value.trim()), reason);
 }
 
 /** @param {number} value */

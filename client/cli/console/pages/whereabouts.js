@@ -1,13 +1,27 @@
-// Shows a session's IP addresses, and whether it is bound to its device.
+// Shows a session's IP addresses, its binding, whom it acts as, and the use of a replaced id.
 
+import { addressOf } from './names.js';
 import { named } from './store.js';
 import { date, distance, h, make } from './view.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 
 /** @param {Fields} session */
-export const boundBadge = session => session.bound === 1
+const boundBadge = session => session.bound === 1
   && make('span.badge.good.bound', { title: 'Bound to a key in its device' }, 'Bound');
+
+/** Whether a replaced id was sent, and the new one never afterwards. @param {Fields} session */
+export const hasLostId = ({ reused, seen }) => reused > seen;
+
+/** What is unusual about a session. @param {string} ns @param {Fields} session */
+export function remarks(ns, session) {
+  const { acting_as: customer } = named(session.meta);
+  return h('div.remarks', boundBadge(session),
+    customer && h('span.badge.warn', 'Acting as ',
+      make('a', { href: addressOf(ns, customer, 'id') }, h('bdi', customer))),
+    session.reused && make(`span.badge.${hasLostId(session) ? 'warn' : ''}`,
+      { title: date(session.reused) }, `Replaced id sent ${distance(session.reused)}`));
+}
 
 /**
  * Lists a session's recent addresses, newest first, and its login address.

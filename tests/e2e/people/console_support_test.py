@@ -1,0 +1,214 @@
+"""What support and the on-call engineer ask the console, in Chromium: who is she, why was she
+logged out, are we under attack, and is the store healthy? The site keeps its users elsewhere."""
+
+import random
+import unittest
+
+from selenium.webdriver.common.keys import Keys
+
+from console_pages_test import FAKE_REPLIES, MARKUP, PagesCase
+from console_test import FIREFOX, SAFARI, Console, packed, single_server, support_rules
+from resp import ReplyError
+
+EMAIL = "Ana@Example.org"
+ODD = MARKUP + "\u202e"
+ODD_SHOWN = MARKUP + r"\u202e"
+ATTACKER = "203.0.113.7"
+NETWORKS = ["192.0.2", "198.51.100"]
+CHROME = ("Mozilla/5.0 (Linux; Android 14; Pixel 8) AppleWebKit/537.36 (KHTML, like Gecko) "
+          "Chrome/131.0.0.0 Mobile Safari/537.36")
+
+
+def prepare(call):
+    call("ACL", "SETUSER", "support", "on", ">pw", *support_rules())
+    call("ACL", "SETUSER", "admin", "on", ">pw", "+@all", "~*")
+    call("SESSION.POLICY", "shop", "SET", "history", "7d")
+
+
+def log_in(call, user, label="", agent=FIREFOX, ip="192.0.2.7", options=()):
+    return call("SESSION.CREATE", "shop", user, *options,
+                "META", 3, "user_label", label, "agent", agent, "ip", ip)[1]
+
+
+class Support(PagesCase):
+    def setUp(self):
+        self.port, self.call = single_server(self, "--test-mode", "yes")
+        prepare(self.call)
+
+    def test_support_finds_users_by_label_also_when_they_are_logged_out(self):
+        self.call("SESSION.DESTROY", log_in(self.call, 42, EMAIL))
+        self.call("SESSION.BLOCK", "shop", 42, "REASON", "Chargeback")
+        log_in(self.call, 43, ODD)
+        page = self.open(self.port)
+        self.log_in("support")
+        page.sees(f"43 {ODD_SHOWN}", "tbody")
+        self.find(EMAIL.upper(), "Chargeback")
+        page.sees(f"{EMAIL} User 42 shop", ".person")
+        self.assertEqual(page.texts(".card h2"), ["Blocked", "Devices", "Ended sessions"])
+        self.assertNotIn("user table", page.text())
+        self.find("ana@ex", f"42 {EMAIL} Blocked")
+        log_in(self.call, 57, EMAIL.lower())
+        self.find(EMAIL, f"42 {EMAIL} Blocked 57 {EMAIL.lower()} Logged in")
+        self.check_looks("labels")
+        self.call("USER.CREATE", "shop", 42, "FIELDS", 1, "email", EMAIL)
+        self.find(EMAIL.lower(), "of 2 results")
+        page.click("← All users")
+        page.click("Blocked users")
+        page.sees(f"42 {EMAIL} Chargeback")
+        page.click("Sessions")
+        page.sees(f"{ODD_SHOWN} User 43", ".matches")
+        page.click("Support")
+        self.find("nobody", "No user")
+        self.assertNotIn("history", page.text())
+        self.call("SESSION.POLICY", "shop", "SET", "history", 0)
+        self.find("still nobody", "This namespace keeps no history")
+        self.assertEqual(page.texts("main img") + page.errors(), [])
+
+    def test_user_page_says_why_sessions_ended_and_who_acts_as_her(self):
+        self.call("SESSION.DESTROY", renewed := log_in(self.call, 42, EMAIL, SAFARI))
+        self.call("SESSION.EXPLAIN", renewed, "session id replaced")
+        self.call("SESSION.ROTATE", old := log_in(self.call, 42, EMAIL))
+        self.call("TEST.ADVANCE", 120_000)
+        self.call("SESSION.GET", old)
+        log_in(self.call, 42, EMAIL, CHROME)
+        employees = [self.call("SESSION.ROTATE", log_in(self.call, user, f"{user}@staff"),
+                               "META", 1, "acting_as", 42)[1] for user in ("eve", "max")]
+        page = self.open(self.port)
+        self.log_in("support")
+        self.find("42", "Sessions that act as this user")
+        page.sees("Not blocked")
+        page.sees("probably lost the reply")
+        self.assertEqual(page.texts("td > span > .badge"), ["Renewed"])
+        page.click("End", beside="Chrome")
+        page.fill(why="ä" * 101)
+        page.click("Yes, log out")
+        page.fill(why=ODD)
+        self.check_looks("reason")
+        page.click("Yes, log out")
+        page.sees(f"Revoked by support {ODD_SHOWN}")
+        page.sees("max@staff")
+        self.check_looks("why")
+        page.click("End", beside="eve@staff")
+        page.click("Yes, log out")
+        page.sees("Ended", ".matches")
+        page.click("eve@staff")
+        page.sees("Acting as 42", ".remarks")
+
+        page.execute_script(FAKE_REPLIES, packed("SESSION.REVOKE"),
+                            [{"error": packed("ERR unknown option 'REASON', must be ALL")}])
+        page.click("42")
+        page.sees(EMAIL, "h2")
+        page.click("End all sessions")
+        page.fill(why="An older server refuses this")
+        page.click("Yes, log out")
+        page.sees("Ended 1 session")
+        self.assertIsNotNone(self.call("SESSION.GET", employees[1]))
+        self.log_out()
+        self.log_in("admin")
+        self.find("42", "max@staff")
+        page.click("End all of these")
+        page.fill(why="Stolen")
+        page.click("Yes, end them")
+        page.sees("Ended 1 session. No match is left")
+        self.assertIn(b"Stolen", self.call("SESSION.WHY", employees[1]))
+        self.assertEqual(page.texts("main img") + page.errors(), [])
+
+    def test_health_comes_first_and_has_the_warnings_of_a_single_server(self):
+        self.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
+        self.call("SET", "sess:a-live-cookie", "data")
+        self.call("CONFIG", "SET", "slowlog-log-slower-than", -1)
+        page = self.open(self.port)
+        self.log_in("admin")
+        page.click("Cluster")
+        page.sees("No warnings")
+        self.assertEqual(page.texts(".card h2")[:2], ["Health", "Slow log"])
+        self.assertEqual(page.texts(".tile > :first-child"),
+                         ["Requests", "Errors", "Latency, mean", "Connections", "Memory"])
+        self.assertIn("SET", page.texts("td code"))
+        for user in range(50):
+            log_in(self.call, user)
+            self.assertRaises(ReplyError, self.call, "AUTH", "admin", "outdated")
+        for shown in ("p99 of SESSION.CREATE", "most often WRONGPASS", "1 warning", "refused"):
+            page.sees(shown)
+        self.check_looks("health")
+        console = Console(self, self.port)
+        ticket = console.log_in("admin").text
+        slow = console.ask(ticket, "SLOWLOG GET").text
+        self.assertEqual((packed("SET") in slow, packed("sess:a-live-cookie") in slow),
+                         (True, False))
+        self.assertEqual(console.ask(ticket, "SLOWLOG RESET").status, 400)
+
+    def test_timeouts_of_the_policy_give_way_to_those_of_the_sessions(self):
+        log_in(self.call, 1, options=("IDLE", 14 * 86400))
+        page = self.open(self.port)
+        self.log_in("admin")
+        page.click("Applications")
+        page.sees("Idle timeout 14 days in all sampled sessions. The policy’s default is 30 minutes"
+                  " Absolute timeout 30 days Sessions")
+        self.check_looks("timeouts")
+
+
+class Attack(PagesCase):
+    def test_logins_page_shows_an_earlier_attack_and_leads_to_ending_it(self):
+        """The README's picture is this test's screenshot console-readme."""
+        nodes = self.grow(3, 0)
+        call, draw = self.connect(nodes[0]).call, random.Random(1)
+        prepare(call)
+        for user in range(1800):
+            age_ms = int(draw.triangular(0, 23.5, 5) * 3_600_000 if user % 12
+                         else draw.uniform(0, 3_500_000))
+            log_in(call, user, f"user{user}@example.org", draw.choice([FIREFOX, SAFARI, CHROME]),
+                   f"{draw.choice(NETWORKS)}.{draw.randrange(250)}", ("AUTHAGE", age_ms))
+        for user in range(200):
+            log_in(call, user, f"user{user}@example.org", "python-requests/2.32.3", ATTACKER,
+                   ("AUTHAGE", int(draw.triangular(11, 17) * 60_000)))
+        log_in(call, 1, "", ODD, ATTACKER, ("AUTHAGE", 30 * 3_600_000))
+        page = self.open(nodes[0].port)
+        self.log_in("admin")
+        page.click("Logins")
+        page.sees(f"{ATTACKER} 200 200", ".rankings")
+        self.assertEqual(page.texts("strong")[1], "2,000")
+        self.check_looks("logins")
+        page.click("All sessions")
+        page.sees(f"{ODD_SHOWN} 1 1", ".rankings")
+        page.click("Last hour")
+        page.until(lambda: page.texts(".rankings .card + .card tbody tr")[:1]
+                   == ["python-requests/2.32.3 200 200"], "agents of the last hour")
+        self.check_looks("attack")
+        page.execute_script("document.documentElement.style.overflow = 'hidden'")
+        page.shoot("console-readme")
+
+        peak = page.text("figcaption a").split()[0]
+        page.find_element("css selector", "figcaption a").click()
+        page.click("End all matches")
+        page.sees(f"End {peak} sessions?")
+        self.press(Keys.ENTER)  # Cancel
+        page.back()
+        page.click("python-requests/2.32.3")
+        page.sees("1 to 50")
+        page.back()
+        page.click(ATTACKER)
+        page.sees("1 to 50")
+        self.check_looks("since")
+        self.end_matches(200, "Ended 200 sessions. No match is left")
+        self.assertEqual(call("SESSION.STATS", "shop")[1], 1801)
+        self.assertEqual(page.texts("main img") + page.errors(), [])
+
+    def test_summary_runs_under_the_account_of_its_login(self):
+        port, call = single_server(self)
+        prepare(call)
+        call("ACL", "SETUSER", "blog", "on", ">pw", "+session.scan", "ns:blog")
+        console = Console(self, port)
+
+        def summarize(ticket, *words):
+            return console.send("/api/summary", body=packed(*words), authorization=ticket)
+
+        ticket = console.log_in("blog").text
+        self.assertIn('"error"', summarize(ticket, "a", "shop", "0", "0").text)
+        self.assertIn(packed("addresses"), summarize(ticket, "b", "blog", "0", "0").text)
+        self.assertEqual(summarize(ticket, "c", "blog", "-1", "0").status, 400)
+        self.assertEqual(summarize("", "d", "blog", "0", "0").status, 401)
+
+
+if __name__ == "__main__":
+    unittest.main()
