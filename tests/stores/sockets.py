@@ -175,6 +175,19 @@ class Sockets(SocketCase):
         self.place.call("SESSION.ROTATE", self.token(), "REAUTH")
         self.assert_closed(sockets, "reauth")
 
+    def test_sockets_close_when_an_impersonation_begins_or_ends(self) -> None:
+        customer = self.place.new_user()
+        browser, sockets = self.login(self.name)
+        for path, user in (("/impersonate", customer), ("/unimpersonate", self.name),
+                           ("/impersonate", customer)):
+            self.assert_open(sockets)
+            browser.get(path, user=customer)
+            self.assert_closed(sockets, "reauth")
+            sockets = self.connect(browser)
+            self.assertEqual({each.user for each in sockets}, {user})
+        self.revoke(self.name)
+        self.assert_closed(sockets)
+
     def test_socket_can_write_and_log_out_after_id_renewals(self) -> None:
         self.assert_acts_after_renewals()
 

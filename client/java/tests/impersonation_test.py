@@ -142,13 +142,18 @@ class Cases:
                          f"{self.name}@Example.org")
 
     def test_sockets_of_the_earlier_user_close_in_any_process(self) -> None:
-        app = self.variant("sockets", **{"cloakroom.session.check-every": "100ms"})
+        """The process checks so rarely that only a message can close a socket."""
+        app = self.variant("sockets+events", **{"cloakroom.session.check-every": "1h"})
         browser = self.signed_in(self.name)
-        for path in self.ENTER, self.LEAVE:
+        for path in self.ENTER, self.LEAVE, self.ENTER, "/logout":
             with Stomp(browser.copy(app)) as socket:
                 self.await_watch(app)
+                last_id = id_of(browser)
                 browser.status(path, user=self.customer, username=self.customer)
                 socket.await_close()
+        self.await_watch(app)
+        kinds = [kind for kind, _ in Browser(app).get("/events", id=last_id)]
+        self.assertEqual(kinds.count("SessionDeletedEvent"), 1, kinds)
 
     def await_watch(self, app: App) -> None:
         """Waits for the watcher to catch up, by logging out a new socket and awaiting its close."""

@@ -1,9 +1,8 @@
 // Impersonation, labels and reasons beyond the contract in tests/stores: other ways to enter,
-// overlapping requests, sessions of other workers, and sockets.
+// overlapping requests, and sessions of other workers.
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
-const { promisify } = require('node:util');
 const { CloakroomStore, DropInStore } = require('cloakroom-session');
 const { Sessions } = require('cloakroom-session/core');
 const { connect } = require('./server');
@@ -122,27 +121,6 @@ test('CloakroomStore: both requests of a double click enter, as one device', asy
   await second.run(inTurn(() => first.run(enter), enter));
   assert.deepEqual([second.status, second.cookie], [200, first.cookie]);
   assert.deepEqual(summary(await store.devices(7)), [['ana', undefined]]);
-});
-
-test('CloakroomStore: sockets close when an impersonation begins and ends', async (t) => {
-  for (const mayPublish of [true, false]) {
-    const { after, send, stack: [sessions], store } = await site(t,
-      { user, impersonator: 'employee', checkEvery: mayPublish ? 3600000 : 20 });
-    const sam = await after(put(SAM));
-    const reasonAfter = async (page) => {
-      const req = { headers: { cookie: sam.cookie }, url: '/' };
-      await promisify(sessions)(req, {});
-      let onEnd;
-      const ended = new Promise((resolve) => { onEnd = resolve; });
-      await store.watch(req, onEnd);
-      while (!Number((await send('PUBSUB', 'NUMSUB', '__sessions__:shop'))[1]));
-      await sam.run(page);
-      return ended;
-    };
-    if (mayPublish) assert.equal(await reasonAfter(enter), 'reauth');
-    else await sam.run(inTurn(() => send('ACL', 'SETUSER', 'default', '-publish'), enter));
-    assert.equal(await reasonAfter(put({ userId: 7, employee: undefined })), 'reauth');
-  }
 });
 
 test('Fastify with DropInStore: the session stays the employee\'s across regenerate', async (t) => {

@@ -28,9 +28,10 @@ class SocketRecipe(Pages):
 
     def test_socket_recipe_closes_the_customers_socket_when_the_employee_leaves(self) -> None:
         token = self.place.call("SESSION.CREATE", "shop", "sam", "META", 1, "acting_as", "ana")[1]
-        self.assertEqual(self.run_recipe(f"""$watch = watch($redis, '{token.decode()}');
+        self.assertEqual(self.run_recipe(f"""$token = '{token.decode()}';
+            $watch = watch($redis, $token);
             foreach (['ana', ''] as $customer) {{
-                $redis->rawCommand('SESSION.SET', $watch->id, 'META', 1, 'acting_as', $customer);
+                $redis->rawCommand('SESSION.SET', $token, 'META', 1, 'acting_as', $customer);
                 check($redis, [$watch], function ($watch, $why) use (&$closed) {{
                     $closed[] = [$watch->acting_as, $why];
                 }});

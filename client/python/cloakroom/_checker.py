@@ -15,7 +15,7 @@ from . import _clock
 from ._errors import warn
 from ._own_clients import copy_client
 from ._redis_py import NO_PERMISSION
-from ._replies import ACTING_AS, VALID_UNTIL, named, text
+from ._replies import VALID_UNTIL, named
 from ._wire import Arg, Awaiting, without_blocking
 
 Reason = Literal["ended", "reauth", "unavailable"]
@@ -36,12 +36,11 @@ _REPLY_S = 10
 class Watched:
     user: bytes
     handle: bytes
-    mark: int  # A number from the server that changes when the user reauthenticates.
+    mark: int  # The server's number that changes at a reauthentication or an impersonation.
     on_end: Callable[[Reason], object]
     valid_until: float | None  # Django's own expiry time, which reads do not extend.
     # The framework's own validity check, and the session object to pass to it.
     audit: tuple[Audit, object] | None
-    acting_as: str = ""  # Whom the user impersonated when the socket opened.
     # The latest batch of checks that included this session. Earlier batches must not retry it.
     batch: object = None
     outage: asyncio.TimerHandle | None = None  # A timer that runs while a check is unanswered.
@@ -88,7 +87,7 @@ class Checker:
         self.running = True
         self._spawn(self._poll())
         self._spawn(self._probe())
-        self._spawn(self._watch_meta())
+        self._spawn(self._expire())
         self._spawn(self._audit())
         self._spawn(self._stay_subscribed())
 
@@ -150,31 +149,23 @@ class Checker:
                 if probed:
                     self._check_soon([probed])
 
-    async def _watch_meta(self) -> None:
-        """Checks what SESSION.CHECK does not tell: Django's own expiry, and whether an
-        impersonation still lasts."""
+    async def _expire(self) -> None:
         while self.running:
             await asyncio.sleep(self._check_every)
             now = _clock.now()
-            due = [each for each in self._all()
-                   if each.acting_as or (each.valid_until or now) < now]
-            for each in due:
+            for each in [each for each in self._all() if (each.valid_until or now) < now]:
                 try:
-                    await asyncio.wait_for(self._check_meta(each, now), _REPLY_S)
+                    await asyncio.wait_for(self._end_unless_prolonged(each, now), _REPLY_S)
                 except Exception as error:
                     self._warn_once("SESSION.LIST", error)
 
-    async def _check_meta(self, watched: Watched, now: float) -> None:
+    async def _end_unless_prolonged(self, watched: Watched, now: float) -> None:
         _, devices = await self._sender.send("SESSION.LIST", self._sender.namespace,
                                              watched.user, "COUNT", _DEVICES_MAX)
         for device in map(named, devices):
-            if device["handle"] != watched.handle:
-                continue
-            meta = named(device["meta"])
-            if watched.acting_as and text(meta.get(ACTING_AS, b"")) != watched.acting_as:
-                self._end(watched, "reauth")
-            elif watched.valid_until:
-                watched.valid_until = max(watched.valid_until, float(meta.get(VALID_UNTIL, 0)))
+            if device["handle"] == watched.handle:
+                stored_end = float(named(device["meta"]).get(VALID_UNTIL, 0))
+                watched.valid_until = max(watched.valid_until or 0, stored_end)
                 if watched.valid_until < now:
                     self._end(watched, "ended")
 
@@ -285,7 +276,7 @@ class Checker:
                     self._handle(json.loads(message["data"]))
 
     def _handle(self, message: Any) -> None:
-        if message["event"] in ("end", "reauth"):
+        if message["event"] in ("end", "reauth", "impersonation"):
             self._check_soon(self._by_handle.get(str(message["handle"]).encode(), ()))
         elif message["event"] == "check" and not self._sweep:
             # All processes get a `check` event at once, so add a random delay.

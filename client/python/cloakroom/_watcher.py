@@ -124,7 +124,7 @@ class _Watcher:
         core.socket_access = access
         audit = session._audit()
         watched = Watched(found["user"], found["handle"], found["mark"], end_unless_stopped,
-                          core.valid_until, (audit, session) if audit else None, core.acting_as)
+                          core.valid_until, (audit, session) if audit else None)
         checker = self._checker(sender)
         watch._active = _Active(checker, watched)
         watch._lifetime_s = core.lifetime_s()

@@ -87,20 +87,6 @@ module ImpersonationCases
     assert_equal [nil, ["ana"]], [@sent, acting_as]
   end
 
-  def test_socket_reconnects_when_an_impersonation_begins_or_ends
-    log_in_sam
-    @options[:check_every] = 0.05
-    reasons = Queue.new
-    [ENTER, LEAVE].each do |step|
-      visit do |_, _, _, env|
-        state = env["cloakroom.request_state"]
-        assert state.watcher.touch(state.watcher.watch(state.core.record) { |reason| reasons << reason })
-      end
-      assert_empty reasons
-      assert_equal "reauth", visit(&step) && Timeout.timeout(30) { reasons.pop }
-    end
-  end
-
   def test_failed_request_leaves_the_employee_his_session
     log_in_sam
     assert_raises(IOError) do

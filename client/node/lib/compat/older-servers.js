@@ -27,8 +27,6 @@ class ServerFeatures {
   reason = new Feature('REASON');
   /** SESSION.EXPLAIN of server 0.7.0. */
   explain = Feature.ofCommand();
-  /** PUBLISH, which an account for sessions need not have. */
-  publish = Feature.ofCommand();
 }
 
 /**

@@ -139,8 +139,6 @@ async function rotateForImpersonation(session, { id, actingAs = '', isDerived })
     undoAfter: noUndo,
   });
   session.graceUntil = 0;
-  if (meta[ACTING_AS] === undefined) return;
-  await session.sessions.publish({ event: 'impersonation', user, handle: session.stored.handle });
 }
 
 /**

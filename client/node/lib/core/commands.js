@@ -122,13 +122,6 @@ class Commands {
     return record(reply);
   }
 
-  /** Tells the sockets of all processes about a session. Never rejects. @param {object} event */
-  async publish(event) {
-    const command = ['PUBLISH', `__sessions__:${this.namespace}`, JSON.stringify(event)];
-    await this.features.publish.use(() => this.#send(undefined, command), async () => {})
-      .catch(() => {});
-  }
-
   /**
    * Calls `send` with the option SEEN, if there is a version. The server then leaves out of a write
    * the fields that SESSION.UPDATE has changed after that version.

@@ -3,9 +3,6 @@
 //
 // Checks triggered by a message use the application's connection. Periodic checks and retries use a
 // separate one, because they can block while a shard is down.
-//
-// An impersonation changes no mark, so the store that begins or ends one publishes a message. A
-// socket on the customer's pages is also checked periodically, in case that message is lost.
 'use strict';
 const { sendToNode } = require('../clients');
 const { clearInterval, monotonicNow, setImmediate, setInterval, setTimeout, sleep } =
@@ -22,12 +19,11 @@ const { Subscription } = require('./subscription');
  * @typedef {object} Login Identifies a login without its token, which a renewal replaces.
  * @property {string} user
  * @property {string} handle the session handle, or empty until the server has returned it
- * @property {number} mark a number that changes whenever the user reauthenticates
+ * @property {number} mark a number that changes at a reauthentication or an impersonation
  */
 /**
- * @typedef {Login & {onEnd?: (reason: CloseReason) => void, actingAs?: string,
- *     sessions?: Session['sessions']}} Entry A watched login. `onEnd` is cleared when the watch
- *     ends.
+ * @typedef {Login & {onEnd?: (reason: CloseReason) => void}} Entry A watched login. `onEnd` is
+ *     cleared when the watch ends.
  */
 
 const PAIRS_MAX = 1000;
@@ -146,8 +142,7 @@ class Watcher {
 
   /** @param {Entry} entry @param {Session} session */
   async #open(entry, session) {
-    const { actingAs, id, sessions } = session;
-    Object.assign(entry, { actingAs, sessions });
+    const { id } = session;
     session.hasSocketAccess = true;
     this.#expectAnswer(entry);
     this.#start();
@@ -199,13 +194,6 @@ class Watcher {
     // If the whole session has ended, the check reports that reason first.
     if (entry.onEnd) await this.#check([entry], (args) => this.#send(entry.user, args));
     this.#end(entry, 'reauth');
-  }
-
-  /** Ends a watch if its session has begun or ended an impersonation. @param {Entry} entry */
-  async #checkImpersonation(entry) {
-    const devices = await entry.sessions?.devices(entry.user).catch(() => {});
-    const own = devices?.find(({ handle }) => handle === entry.handle);
-    if (own && (own.actingAs ?? '') !== entry.actingAs) this.#end(entry, 'reauth');
   }
 
   /** @param {Entry} entry */
@@ -281,10 +269,7 @@ class Watcher {
     // Postpone a full check until the next timer tick, so that messages from all shards cause only
     // one check, and the web processes do not all check at once.
     if (message?.event === 'check') this.#scheduleAll();
-    for (const entry of this.#byHandle.get(message?.handle) ?? []) {
-      this.#prompt(entry);
-      if (message.event === 'impersonation') this.#checkImpersonation(entry);
-    }
+    else this.#byHandle.get(message?.handle)?.forEach((entry) => this.#prompt(entry));
   }
 
   /** @param {Entry} entry */
@@ -314,10 +299,7 @@ class Watcher {
   #scheduleAll() {
     const now = monotonicNow();
     for (const entries of this.#byHandle.values()) {
-      for (const entry of entries) {
-        this.#schedule(entry, now);
-        if (entry.actingAs) this.#checkImpersonation(entry);
-      }
+      for (const entry of entries) this.#schedule(entry, now);
     }
   }
 

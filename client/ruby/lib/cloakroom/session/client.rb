@@ -76,9 +76,7 @@ module Cloakroom
       end
 
       # The full metadata of a user's sessions by handle, most recently used first.
-      def meta_by_handle(user, through: connection)
-        list(user, through: through).to_h { |device| [device["handle"], Client.pairs(device["meta"])] }
-      end
+      def meta_by_handle(user) = list(user).to_h { |device| [device["handle"], Client.pairs(device["meta"])] }
 
       # Whether the user has a session with this handle.
       def device?(user, handle) = !connection.call("SESSION.CHECK", namespace, "USERS", 1, user, handle).first.nil?
@@ -193,11 +191,11 @@ module Cloakroom
         connection.call("SESSION.REVOKE", namespace, Client.unlinked_cookies_name(user), "ALL")
       end
 
-      def list(user, *options, through: connection)
+      def list(user, *options)
         cursor = "0"
         found = []
         loop do
-          cursor, page = through.call("SESSION.LIST", namespace, user, "CURSOR", cursor, *options)
+          cursor, page = connection.call("SESSION.LIST", namespace, user, "CURSOR", cursor, *options)
           found.concat(page.map { |reply| Client.pairs(reply) })
           break if cursor.to_s == "0"
         end

@@ -24,9 +24,6 @@ module Cloakroom
         raise ArgumentError, "impersonator must not be the user's key" if @option && users.key?(@option)
       end
 
-      # Whether the site has a way to impersonate.
-      def in_use? = !@option.nil? || !defined?(::DeviseMasquerade).nil?
-
       # Whether the application writes +key+ to say that an impersonation begins.
       def marker?(key) = [@option, MASQUERADE].include?(key)
 

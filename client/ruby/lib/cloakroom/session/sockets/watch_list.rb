@@ -13,9 +13,8 @@ module Cloakroom
       include MonitorMixin
 
       # A watched login. It has no token, since tokens get replaced. +mark+ is the server's number for the login, which
-      # changes whenever the user reauthenticates. +acting_as+ is the customer whom the user has impersonated at the
-      # handshake, "" for none, or nil if that is not watched.
-      Watch = Struct.new(:user, :handle, :mark, :on_end, :acting_as)
+      # changes whenever the user reauthenticates, or an impersonation begins or ends.
+      Watch = Struct.new(:user, :handle, :mark, :on_end)
       BATCH_MAX = 1000
 
       def initialize

@@ -37,8 +37,7 @@ module Cloakroom
         user, handle, mark = Client.pairs(reply || []).values_at("user", "handle", "mark")
         return end_at_once("ended", on_end) unless user&.b == record.user.b
 
-        acting_as = Meta.acting_as(record.private_meta).to_s if @client.users.impersonation_keys.in_use?
-        add(user, handle, mark, on_end, acting_as)
+        add(user, handle, mark, on_end)
       rescue Replaced
         end_at_once("reauth", on_end)
       end
@@ -67,11 +66,11 @@ module Cloakroom
         nil
       end
 
-      def add(user, handle, mark, on_end, acting_as = nil)
+      def add(user, handle, mark, on_end)
         return end_at_once("ended", on_end) unless mark
 
         @starting.synchronize { start unless @pid == Process.pid }
-        watch = WatchList::Watch.new(user, handle, mark, on_end, acting_as)
+        watch = WatchList::Watch.new(user, handle, mark, on_end)
         @list.add(watch)
         watch
       end
@@ -152,22 +151,7 @@ module Cloakroom
           else finish(watch, mark ? "reauth" : "ended")
           end
         end
-        check_impersonations(connection, batch.zip(marks).filter_map { |watch, mark| watch if mark == watch.mark })
         marks
-      end
-
-      # A socket must not go on as the earlier user when an impersonation begins or ends. That changes no mark, so this
-      # reads the metadata. After an error, the next periodic check tries again.
-      def check_impersonations(connection, watches)
-        watches.select(&:acting_as).group_by(&:user).each do |user, own|
-          metas = @client.meta_by_handle(user, through: connection)
-          own.each do |watch|
-            meta = metas[watch.handle]
-            finish(watch, "reauth") if meta && Meta.acting_as(meta).to_s != watch.acting_as
-          end
-        end
-      rescue StandardError => e
-        report(e)
       end
 
       def ask(connection, batch, options)

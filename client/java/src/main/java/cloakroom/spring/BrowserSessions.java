@@ -114,7 +114,7 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
     if (!requestState.isPassive) {
       backend.expired().addMissingDigest(stored);
     }
-    backend.events().track(stored);
+    backend.events().known().track(stored);
     var session = new CloakroomSession(backend, requestState, stored);
     if (requestState.ownSession == null) {
       requestState.ownSession = session;

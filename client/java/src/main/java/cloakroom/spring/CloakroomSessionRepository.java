@@ -89,11 +89,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     if (stored == null) {
       stored = backend.oldKeys().migrate(records, id, new RequestState());
     }
-    if (stored == null) {
-      return null;
-    }
-    backend.events().closeSocketsOfEarlierUser(stored);
-    return new CloakroomSession(backend, requestState, stored);
+    return stored == null ? null : new CloakroomSession(backend, requestState, stored);
   }
 
   /**

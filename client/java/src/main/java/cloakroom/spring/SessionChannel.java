@@ -2,6 +2,7 @@ package cloakroom.spring;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.regex.MatchResult;
@@ -25,6 +26,9 @@ import redis.clients.jedis.UnifiedJedis;
 record SessionChannel(
     Commands commands, Runnable onSubscribed, Consumer<String> onText,
     CompletableFuture<Void> closed) implements MessageListener, SubscriptionListener {
+  private static final Pattern NEW_MARK = Pattern.compile(
+      "\"event\":\"(?:reauth|impersonation)\".*\"handle\":\"([\\w-]+)\"", Pattern.DOTALL);
+
   /** The JSON message that reports an ended login. The application need not have a JSON library. */
   record End(String escapedUser, String handle, String reason) {
     /** Quotes in a user name are escaped, so a name cannot be mistaken for a JSON key. */
@@ -68,6 +72,11 @@ record SessionChannel(
   /** Whether the server asks subscribers to check their sessions, as after REVOKEALL. */
   static boolean asksForCheck(String message) {
     return message.contains("\"event\":\"check\"");
+  }
+
+  /** Returns the session's handle, if the message reports an event that changes its mark. */
+  static Optional<String> handleWithNewMark(String message) {
+    return NEW_MARK.matcher(message).results().findFirst().map(parts -> parts.group(1));
   }
 
   /** Blocks until the subscription is closed or has failed. */

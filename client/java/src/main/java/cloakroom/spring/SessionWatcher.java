@@ -4,10 +4,8 @@ import static org.springframework.session.FindByIndexNameSessionRepository.PRINC
 
 import java.time.Duration;
 import java.time.Instant;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -17,6 +15,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
+import java.util.function.Predicate;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.context.ApplicationEventPublisher;
@@ -37,7 +36,6 @@ import org.springframework.session.events.SessionExpiredEvent;
 public class SessionWatcher implements SmartLifecycle {
   private static final Log LOG = LogFactory.getLog(SessionWatcher.class);
   private static final int CHECKS_MAX = 1000;
-  private static final int COMPARISONS_MAX = 200;
   private static final long TICK_MS = 1000;
 
   /** The server also reports this mark for the sessions of a shard that does not answer. */
@@ -68,14 +66,8 @@ public class SessionWatcher implements SmartLifecycle {
     String user = "";
     String handle;
 
-    /** The session's mark, which changes when a remember cookie resumes it. */
+    /** The session's mark, which a resumption or an impersonation changes. */
     long mark = UNKNOWN_MARK;
-
-    /** Whom the user was impersonating when the first socket opened, or an empty string. */
-    volatile String actingAs = "";
-
-    /** When {@link #actingAs} was last compared with the server's, in Unix milliseconds. */
-    long comparedMs;
   }
 
   /** A user's session to check, and what to do if it has ended. */
@@ -125,46 +117,6 @@ public class SessionWatcher implements SmartLifecycle {
 
   KnownSessions known() {
     return known;
-  }
-
-  /** Notes a session that a request has read or saved. */
-  void track(Stored stored) {
-    known.track(stored);
-    closeSocketsOfEarlierUser(stored);
-  }
-
-  /** A socket keeps the user of its handshake, so it closes as an impersonation begins or ends. */
-  void closeSocketsOfEarlierUser(Stored stored) {
-    Watch watch = watches.get(stored.id());
-    if (watch != null && !watch.actingAs.equals(stored.owner().actingAs())) {
-      thread.execute(() -> attempt(() -> compareActingAs(stored.id(), watch)));
-    }
-  }
-
-  private void compareActingAs(String id, Watch watch) {
-    if (watch.user.isEmpty()) {
-      return;
-    }
-    watch.comparedMs = System.currentTimeMillis();
-    Map<String, Reply> device = records.listByHandle(watch.user).get(watch.handle);
-    if (device == null || watch.actingAs.equals(Objects.toString(Device.actingAs(device), ""))) {
-      return;
-    }
-    boolean wasWatched = watches.remove(id, watch);
-    if (wasWatched) {
-      publishEnd(EndEvent.DESTROYED, stubOf(id, watch.user));
-    }
-  }
-
-  /**
-   * Finds the impersonations that other processes have begun or ended. That takes one command per
-   * session, so a check covers those that impersonate, and then those that have waited longest.
-   */
-  private void compareSomeActingAs() {
-    Comparator<Watch> order = Comparator.comparing((Watch watch) -> watch.actingAs.isEmpty())
-        .thenComparingLong(watch -> watch.comparedMs);
-    watches.entrySet().stream().sorted(Map.Entry.comparingByValue(order)).limit(COMPARISONS_MAX)
-        .forEach(each -> compareActingAs(each.getKey(), each.getValue()));
   }
 
   /** Runs a delete command, and publishes an event if it deleted the session. */
@@ -327,7 +279,6 @@ public class SessionWatcher implements SmartLifecycle {
     }
     watch.user = stored.user();
     watch.handle = stored.handle();
-    watch.actingAs = stored.owner().actingAs();
     if (stored.hasUser()) {
       Reply mark = records.markOf(stored.user(), stored.handle());
       watch.mark = mark.isNil() ? UNKNOWN_MARK : mark.number();
@@ -341,18 +292,33 @@ public class SessionWatcher implements SmartLifecycle {
     if (watches.isEmpty() && !known.isEnabled()) {
       return;
     }
-    checkInBatches(watches.entrySet().stream().filter(each -> !each.getValue().user.isEmpty())
-        .map(each -> checkOfWatched(each.getKey(), each.getValue())).toList());
+    checkWatches(watch -> !watch.user.isEmpty());
     attempt(() -> watches.forEach(this::lookUp));
-    attempt(this::compareSomeActingAs);
     checkInBatches(
         known.all().filter(last -> last.stored().hasUser()).map(this::checkOfKnown).toList());
     subscribe();
   }
 
+  private void checkWatches(Predicate<Watch> isDue) {
+    checkInBatches(watches.entrySet().stream().filter(each -> isDue.test(each.getValue()))
+        .map(each -> checkOfWatched(each.getKey(), each.getValue())).toList());
+  }
+
   private Check checkOfWatched(String id, Watch watch) {
-    return new Check(
-        watch.user, watch.handle, watch.mark, () -> endWatched(id, watch, EndEvent.DESTROYED));
+    return new Check(watch.user, watch.handle, watch.mark, () -> closeSockets(id, watch));
+  }
+
+  /**
+   * Closes the sockets of a session that has ended or has a new mark. If it goes on under its id,
+   * as in an impersonation, it stays known, so that listeners also hear of its real end.
+   */
+  private void closeSockets(String id, Watch watch) {
+    Stored now = known.get(watch.handle) == null ? null : records.peek(id);
+    if (now == null || !now.handle().equals(watch.handle)) {
+      endWatched(id, watch, EndEvent.DESTROYED);
+    } else if (watches.remove(id, watch)) {
+      publishEnd(EndEvent.DESTROYED, stubOf(id, watch.user));
+    }
   }
 
   private Check checkOfKnown(KnownSessions.Known last) {
@@ -416,6 +382,9 @@ public class SessionWatcher implements SmartLifecycle {
     } else if (SessionChannel.asksForCheck(message)) {
       attempt(this::checkAll);
       attempt(() -> known.all().forEach(this::refresh));
+    } else {
+      SessionChannel.handleWithNewMark(message)
+          .ifPresent(handle -> checkWatches(watch -> handle.equals(watch.handle)));
     }
   }
 

@@ -373,7 +373,7 @@ final class Write {
 
   private void setStored(Stored stored) {
     session.setStored(stored);
-    backend.events().track(stored);
+    backend.events().known().track(stored);
   }
 
   /** Ends the browser's earlier device first, so that it does not count toward a session limit. */
