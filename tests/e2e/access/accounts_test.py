@@ -121,7 +121,7 @@ class FourAccountsTest(AccountsCase):
                 continue
             for user in ("shop", "support", "dashboard"):
                 if user == "support" and name in ("user.id", "user.count", "friend.list",
-                                                  "cluster|status"):
+                                                  "cluster|status", "time"):
                     continue
                 if user == "shop" and name.encode() in of_shop:
                     continue

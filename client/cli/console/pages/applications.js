@@ -147,7 +147,7 @@ function rules(ns, stats, policy, sessions) {
     ['Absolute timeout', timeout(policy.abs, absolute)],
     ['Sessions per user', policy.max ? `${policy.max}, then ${policy['on-limit']}` : 'Unlimited'],
     ['History', policy.history ? duration(policy.history) : 'Off'],
-  ]), h('small.more', 'The policy’s timeouts apply only where the store sets none of its own.'),
+  ]), h('small.hint', 'The policy’s timeouts apply only where the store sets none of its own.'),
   make('a.more', { href: pageAddress('applications', ns) }, 'View and edit the full policy'));
 }
 
