@@ -52,6 +52,8 @@ class Login(Issuer):
 
     auth_at: int | None = None  # When the credentials for the next login were fetched.
     label: str | None = None  # The next login's label, or None to let the store find it.
+    # Whether the login stands in for a renewal, with which a duplicate login may still begin.
+    includes_renewal = False
     # A session that this request has ended or left. A later login may copy its data.
     _left_session: PreviousSession | None = None
     _label_meta: Mapping[str, str] = {}  # The label of the login that is being stored, if any.
@@ -194,7 +196,10 @@ class Login(Issuer):
                 yield from self._rotate_session(user, new)
                 return
             except Replaced:
-                raise
+                if self.user or not self.includes_renewal:
+                    raise
+                # A Django worker of 0.6.0 may have renewed the id, and not yet logged in.
+                self.is_known_late = True
             except NoSession:
                 # The token may only be superseded. By the rule "a superseded request can finish",
                 # this login then begins a new session, and ends the renewed one.
@@ -233,7 +238,7 @@ class Login(Issuer):
         """Raises NoSession if the session that this request has opened, and left as it was, is
         gone. Another request has then taken the right to issue the derived id.
 
-        A request that is known to be late is exempt. Django begins a login with a renewal. Of two
+        A request that is known to be late is exempt. A login may begin with a renewal. Of two
         duplicate logins, one loses that renewal and is late, but may still reach the login first.
         """
         if self._cookie_use is not CookieUse.OPENED or self.is_known_late:
@@ -355,15 +360,15 @@ class Login(Issuer):
         args = self._new_session_args(user, new, _FIRST_VERSION)
         if not user and user not in self._reserved_tokens:
             # The application has not asked for the id in advance, so the server may choose it.
-            reply = yield from self._issue(None, user, self.store.create_anonymous(*args))
-            token = text(named(reply)["token"])
+            issued = yield from self._issue(None, user, self.store.create_anonymous(*args))
+            token = text(issued["token"])
         else:
             token = self.next_token(user)
             put = functools.partial(send, "SESSION.PUT", self.store.namespace, token, user, "NX",
                                     *args)
             command = self._unless_revoked(user, put) if user else put()
-            reply = yield from self._issue(token, user, command)
-        yield from self._enter_new_session(token, user, new, reply, _FIRST_VERSION, previous)
+            issued = named((yield from self._issue(token, user, command)) or ())
+        yield from self._enter_new_session(token, user, new, issued, _FIRST_VERSION, previous)
 
     def _rotate_placeholder(self, cookie: RequestCookie, user: str, new: Snapshot) -> Plan[None]:
         """Stores a login in a new session, in a way that late requests and duplicates can see."""
@@ -378,16 +383,15 @@ class Login(Issuer):
                                    *args)
         rotate_once = functools.partial(self.store.rotate_once, placeholder, rotate)
         reply = yield from self._issue(token, user, self._unless_revoked(user, rotate_once))
-        yield from self._enter_new_session(token, user, new, reply, version, previous)
+        yield from self._enter_new_session(token, user, new, named(reply), version, previous)
 
     def _new_session_args(self, user: str, new: Snapshot, version: int) -> list[Arg]:
         options = self._timeouts_and_meta(user, new.lifetime, self._label_meta if user else {})
         return options + paired("FIELDS", new.fields | self._expiry_field(new.lifetime, version))
 
-    def _enter_new_session(self, token: str, user: str, new: Snapshot, reply: Any, version: int,
+    def _enter_new_session(self, token: str, user: str, new: Snapshot, issued: Data, version: int,
                            previous: PreviousSession | None) -> Plan[None]:
         """Switches from the previous session to the one that has just been stored."""
-        issued = named(reply or ())
         self.detach(self.state)
         self._record_meta(self._label_meta if user else {})
         self.handle = text(issued.get("handle", b""))

@@ -175,7 +175,8 @@ class Record:
         """
         assert self.token is not None
         if self.user and not self._reads_prolong:
-            meta = {**(meta or {}), VALID_UNTIL: f"{end_of(new.lifetime):.3f}"}
+            # Sockets check this only at intervals, and the server stores an integer in 5 bytes.
+            meta = {**(meta or {}), VALID_UNTIL: f"{end_of(new.lifetime) + 0.5:.0f}"}
         meta_args = paired("META", meta) if meta else []
         changes = meta_args + self._changes(new, {})
         expected_version = self._version + 1 if changes else self._version

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._activity import ORDINARY, UNDECIDED, Activity
-from ._clock import Age
+from ._clock import Age, monotonic
 from ._codec import Codec, Data, Fields
 from ._compat import fallbacks
 from ._compat.detection import (EXPLAINING, SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7,
@@ -16,9 +16,9 @@ from ._compat.detection import (EXPLAINING, SINCE_0_4, SINCE_0_5, SINCE_0_6, SIN
 from ._errors import Replaced
 from ._format import PRIVATE
 from ._history import with_reason
-from ._redis_py import ERROR_REPLIES
+from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES
 from ._replies import VALID_UNTIL, Stored, joined, named, stored, text
-from ._send import Command, FirstAttemptOnly, send
+from ._send import Command, FirstAttemptOnly, may_have_run, send
 from ._tokens import SERVER_TOKENS, TokenForm
 from ._wire import Arg, Plan
 
@@ -26,6 +26,7 @@ FindUser = str | Callable[[Mapping[str, Any]], object]
 
 RECENT_S = 10  # For how long a request may still arrive with an id that has been replaced.
 _UNKNOWN_TTL_S = 2  # What a session is assumed to have left if the server cannot tell.
+_SLOT_REUSE_S = 60  # For how long new anonymous sessions go to the slot that the server has chosen.
 
 
 def id_in(profile: Mapping[str, object]) -> object:
@@ -79,6 +80,8 @@ class Store:
     label: Callable[[Data], str] = _no_label  # Finds the label of the user that the data names.
     has_warned_of_preset: bool = False
     server: ServerFeatures = field(default_factory=ServerFeatures)
+    # An unused token in the slot for new anonymous sessions, and until when that slot applies.
+    _anonymous_slot: tuple[str, float] = ("", 0.0)
 
     def on(self, command: str, token: str, *args: Arg, resend: bool = True) -> Plan[Any]:
         """Sends SESSION.`command` for the session of `token`."""
@@ -119,17 +122,38 @@ class Store:
                                               resend=False)
         return named(reply or ())
 
-    def create_anonymous(self, *args: Arg) -> Plan[Any]:
-        """Stores an anonymous session under a token that the server chooses. Resending the command
-        is harmless, because the extra session simply expires."""
-        reply = yield from send("SESSION.ANON", self.namespace, *args)
+    def create_anonymous(self, *args: Arg) -> Plan[dict[str, Any]]:
+        """Stores an anonymous session in a slot that the server chooses, in a shard that is up.
+        Resending the command is harmless, because an extra session simply expires.
+
+        If the framework needs tokens of another form, the server's token must be replaced, and then
+        takes memory for as long as the session lasts. So the next sessions reuse its slot.
+        """
+        if issued := (yield from self._create_in_known_slot(*args)):
+            return issued
+        issued = named((yield from send("SESSION.ANON", self.namespace, *args)))
         if self.tokens is SERVER_TOKENS:
-            return reply
-        # The framework needs tokens of another form. The server has chosen a slot in a shard that
-        # is up, so the new token stays in that slot.
-        servers_token = text(named(reply)["token"])
+            return issued
+        servers_token = text(issued["token"])
         token = self.tokens.random(servers_token)
-        return (yield from self.on("ROTATE", servers_token, "TO", token, "GRACE", 0))
+        reply = yield from self.on("ROTATE", servers_token, "TO", token, "GRACE", 0)
+        self._anonymous_slot = self.tokens.random(token), monotonic() + _SLOT_REUSE_S
+        return named(reply)
+
+    def _create_in_known_slot(self, *args: Arg) -> Plan[dict[str, Any] | None]:
+        """Returns None if no slot is known, or if its shard is down."""
+        slot_of, until = self._anonymous_slot
+        if monotonic() >= until:
+            return None
+        token = self.tokens.random(slot_of)
+        try:
+            reply = yield from send("SESSION.PUT", self.namespace, token, "", "NX", *args)
+        except CLIENT_ERRORS as error:
+            self._anonymous_slot = "", 0.0
+            if may_have_run(error):
+                raise
+            return None
+        return named(reply or ()) | {"token": token.encode()}
 
     def without_reuse(self, option: str, command: str, token: str, *args: Arg,
                       resend: bool = True) -> Plan[Any]:

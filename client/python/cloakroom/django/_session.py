@@ -1,14 +1,5 @@
-"""The object behind `request.session`. Django's middleware ends a request with `save`.
-
-A visitor's `auth.login` replaces the session key twice, and either reply can be lost:
-
-1. Django calls `cycle_key`, which renews the session while it is still anonymous. If another user
-   was logged in, it calls `flush` instead.
-2. Django puts the user into the data and sends its signal. That reaches `_login`, which logs in.
-
-An impersonation begins and ends with `auth.login` too. There `flush` keeps the stored session, and
-`_login` switches its user.
-"""
+"""The object behind `request.session`. Django's middleware ends a request with `save`, and
+_login.py has what `auth.login` needs."""
 
 import copy
 import functools
@@ -31,7 +22,7 @@ from .._compat import pickles
 from .._context import Context, shared
 from .._core import RequestSession
 from .._devices import Devices, device_meta
-from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch
+from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit
 from .._history import PASSWORD_CHANGED, REPLACED_BY_LOGIN
 from .._impersonation import WatchesImpersonator
 from .._lifetimes import Lifetime
@@ -40,15 +31,14 @@ from .._timer import extend_in_time
 from .._updates import register_session
 from .._wire import P, Plan, T
 from ._audit import audit
-from ._callers import GET_USER, LOGIN, auth_caller, is_called_by_hijack
+from ._callers import GET_USER, LOGIN, auth_caller
 from ._data import native, refresh, usual_lifetime
+from ._login import ENDED_MESSAGE, REFUSALS, Logins
 from ._old import EXPIRY, storable
 from ._requests import header_finder
 from ._settings import configured, device_settings, option
 from ._visit import RequestState
 
-_ENDED = "The session has ended during the request."
-_REFUSALS = SessionLimit, Blocked, Revoked, CookieNotSendable, UserMismatch
 _WHY_FLUSHED = {LOGIN: REPLACED_BY_LOGIN, GET_USER: PASSWORD_CHANGED}
 
 pickles.register_old_names(RequestState)
@@ -70,12 +60,9 @@ class NewPassword(NamedTuple):
     database: str
 
 
-class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[misc]
-    _session_key: str | None
-    _session_cache: Data
+class SessionStore(Devices, WatchesImpersonator, Logins):
     _new_password: NewPassword | None = None
     _async_caller = ""  # The `auth_caller` of an async method, while it runs in a thread.
-    _is_flush_pending = False  # Whether `flush` has left the stored session to `_login`.
 
     def __init__(self, session_key: str | None = None) -> None:
         if type(self) is SessionStore:
@@ -111,7 +98,8 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
         changes gets a key that is never stored, because applications expect one after a save."""
         core = self._core
         data = getattr(self, "_session_cache", {})
-        has_pending_login = core.token and data and core.names_new_user(data)
+        awaits_new_key = core.token or self._visitors_data is not None
+        has_pending_login = awaits_new_key and data and core.names_new_user(data)
         is_refused_socket = core.refused_token and not core.can_send_cookie
         drops_changes = not core.token and (core.is_known_late or is_refused_socket)
         if has_pending_login or drops_changes:
@@ -188,8 +176,10 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
             return self.create()
         if self._deleted and self._deleted == self._session_key:
             raise UpdateError
+        self._complete_cycle()
+        force = not self._take_fresh_login()
         try:
-            self._write_django_session(functools.partial(self._core.commit, force=True))
+            self._write_django_session(functools.partial(self._core.commit, force=force))
         except NoSession as error:
             # Another request has logged out meanwhile, and nothing was stored. As with its own
             # engines, Django's middleware raises SessionInterrupted, which becomes status 400.
@@ -244,14 +234,22 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
             try:
                 return self._reauth(may_revive=True)
             except (Blocked, Revoked, SessionLimit) as error:
-                raise SessionInterrupted(_ENDED) from error
+                raise SessionInterrupted(ENDED_MESSAGE) from error
+        caller = self._async_caller or auth_caller()
+        if caller == LOGIN and self._may_defer_cycle():
+            return self._defer_cycle()
         try:
             self._replace_key(self._core.renew)
         except CookieNotSendable:
             # Django also calls this when it finds a hash from a previous SECRET_KEY. That may
             # happen in a streamed body, and is no login, so the session key can stay.
-            if (self._async_caller or auth_caller()) != GET_USER:
+            if caller != GET_USER:
                 raise
+
+    def _may_defer_cycle(self) -> bool:
+        """A subclass that overrides `cycle_key` may need the new key at once."""
+        is_usual = self.cycle_key.__module__ == self.acycle_key.__module__ == __name__
+        return is_usual and not self._opened().user and self._core.can_send_cookie
 
     def reauth(self) -> None:
         """Logs the same user in again, as after a second factor. The old key ends at once. Raises
@@ -268,7 +266,7 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
         try:
             self._write_django_session(operation, revert=True)
         except NoSession as error:
-            raise SessionInterrupted(_ENDED) from error
+            raise SessionInterrupted(ENDED_MESSAGE) from error
         self.modified = True
 
     def is_empty(self) -> bool:
@@ -284,12 +282,13 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
 
     def increment(self, key: str, by: int = 1) -> int:
         """Atomically adds to an integer on the server, so that no concurrent increment is lost."""
+        self._complete_cycle()
         try:
             self._write_django_session(self._core.commit)
             value = self._client._run(self._core.increment(key, by))
             self[key] = value
         except NoSession as error:
-            raise SessionInterrupted(_ENDED) from error
+            raise SessionInterrupted(ENDED_MESSAGE) from error
         return value
 
     # Async variants. From Django 5.1 on, the base class adds load, exists, create, save and delete.
@@ -356,75 +355,6 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
         probe._session_cache = data
         return int(probe.get_expiry_age())
 
-    def _login(self) -> None:
-        """Saves a login. As in Django, a user who logs in again keeps the session key."""
-        core = self._opened()
-        if self._is_switch():
-            return self._switch()
-        if self._is_flush_pending:
-            self._complete_flush()
-        user = core.store.user_of(self._session)
-        if not user:
-            return
-        if user == core.user and not core.acting_as:
-            self._write_django_session(core.log_in_keeping_token, revert=True)
-        else:
-            self._write_django_session(functools.partial(core.login, user), revert=True)
-
-    def _may_switch(self) -> bool:
-        """Whether the login that is about to flush the session can turn out to be a switch."""
-        core = self._opened()
-        has_key = core.store.impersonator in self._session
-        return bool(core.user and (has_key or core.returning_user or is_called_by_hijack()))
-
-    def _flush_for_switch(self) -> None:
-        """Empties the data, apart from the impersonator and his lifetime."""
-        kept = {key: self[key] for key in (self._core.store.impersonator, EXPIRY) if key in self}
-        self.clear()
-        self.update(kept)
-        self._is_flush_pending = True
-
-    def _complete_flush(self) -> None:
-        """The login is no switch, so the previous session ends, and none of its data stay."""
-        login = {key: value for key, value in self._session.items() if key != EXPIRY}
-        self._end(REPLACED_BY_LOGIN)
-        self.update(login)
-
-    def _is_switch(self) -> bool:
-        """Whether the login in the data begins or ends an impersonation. An employee's login ends
-        one unless it has checked his password, because Django's flush would remove the key."""
-        core = self._opened()
-        data = self._session
-        user = core.store.user_of(data)
-        if not user:
-            return False
-        if is_called_by_hijack() or core.names_switch(data, is_login=True):
-            return True
-        checked = getattr(core.context, "valid_passwords", ())
-        return user == core.returning_user and data.get(auth.SESSION_KEY) not in checked
-
-    def _switch(self) -> None:
-        replaces_data = self._is_flush_pending
-        self._is_flush_pending = False
-        try:
-            self._replace_key(functools.partial(self._core.switch_user,
-                                                replaces_data=replaces_data))
-        except (Blocked, Revoked, SessionLimit) as error:
-            raise SessionInterrupted(_ENDED) from error
-
-    def _undo_login(self) -> None:
-        """In Django, a request that ends with a server error logs nobody in.
-
-        A login whose reply was lost is not undone, and leaves `_data_after_undo` unset. By the rule
-        "a lost reply logs nobody out", the error page sets a cookie with both keys. If the server
-        has stored the login, the browser is then logged in.
-        """
-        data = self._data_after_undo
-        if data is not None:
-            self._client._run(self._core.undo_login(keep=data or None))
-            self._session_key = self._core.token
-            self._session_cache = native(data)
-
     def _write_django_session(self, operation: Callable[[Data], Plan[None]], *,
                               revert: bool = False) -> None:
         """Runs a write. A refused login discards the unsaved changes. With `revert`, any failure
@@ -433,13 +363,16 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
         data = storable(self._session)
         old_token = core.token
         old_user = core.user
-        anonymous_data = core.stored() if not old_user and core.names_new_user(data) else {}
+        anonymous_data = self._visitors_data
+        self._visitors_data = None
+        if anonymous_data is None:
+            anonymous_data = core.stored() if not old_user and core.names_new_user(data) else {}
         self._apply_password_check(data)
         try:
             self._client._run(operation(data))
             core.store.copy_impersonator(data, self._session)
         except Exception as error:
-            if revert or isinstance(error, _REFUSALS):
+            if revert or isinstance(error, REFUSALS):
                 self._session_cache = native(core.stored())
             raise
         finally:
@@ -489,3 +422,4 @@ class SessionStore(Devices, WatchesImpersonator, SessionBase):  # type: ignore[m
         self._session_key = None
         self._data_after_undo = None
         self._is_flush_pending = False
+        self._visitors_data = None
