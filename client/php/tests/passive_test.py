@@ -1,6 +1,8 @@
 """Tests requests that are no activity, beyond the contract in tests/stores."""
 
 import json
+import os
+import zlib
 
 from drop_in_test import SETUP
 from laravel_test import LaravelCase
@@ -25,7 +27,8 @@ class Managed(Pages):
 
     def test_example_tells_the_end_and_extends_nothing(self) -> None:
         before = self.listed()["deadline"]
-        answer = self.page(self.STORE + example("php.md", "Passive requests"))
+        code = "$lifetime = 1440;" + example("php.md", "Passive requests")
+        answer = self.page(self.STORE + code)
         self.assertAlmostEqual(answer["seconds"], 1440, delta=120)
         self.assertEqual(self.listed()["deadline"], before)
         self.page(self.STORE + "session_start();")
@@ -67,17 +70,31 @@ class Managed(Pages):
             try { $store->passive(); } catch (LogicException $e) { return $e->getMessage(); }"""))
 
     def test_end_is_known_with_a_server_that_tells_no_ttl(self) -> None:
-        self.app.tap.unknown_option = b"WITHTTL"
-        self.addCleanup(setattr, self.app.tap, "unknown_option", b"")
-        user, seconds = self.page(
-            self.STORE + "session_start(); return [$_SESSION['user'], $store->endsIn()];")
-        self.assertEqual(user, "ana")
-        self.assertAlmostEqual(seconds, 1440, delta=120)
+        tap = self.app.tap
+        tap.unknown_option = b"WITHTTL"
+        self.addCleanup(setattr, tap, "unknown_option", b"")
+        self.addCleanup(setattr, tap, "exchanges", None)
+        note = f"/cloakroom-no-ttl-{zlib.crc32(b'127.0.0.1:%d' % tap.port)}"
+        self.addCleanup(os.unlink, self.page("return sys_get_temp_dir();") + note)
+        tap.exchanges = []
+        for _ in range(3):
+            user, seconds = self.page(
+                self.STORE + "session_start(); return [$_SESSION['user'], $store->endsIn()];")
+            self.assertEqual(user, "ana")
+            self.assertAlmostEqual(seconds, 1440, delta=120)
+        # Only the first request tries the option.
+        self.assertEqual(sum(b"WITHTTL" in each.words for each in tap.exchanges), 1)
 
 
 class DropIn(Managed):
     STORE = "session_set_save_handler($store = store(), false);"
     POLLS = [*Managed.POLLS, "session_start(); session_abort();"]
+
+    def test_abort_extends_nothing_whatever_the_request_accepts(self) -> None:
+        self.place.call("SESSION.TOUCH", self.id(), "IDLE", 600)
+        before = self.listed()["deadline"]
+        self.page("$_SERVER['HTTP_ACCEPT'] = 'text/html';" + self.STORE + self.POLLS[-1])
+        self.assertAlmostEqual(self.listed()["deadline"], before, delta=120_000)
 
     def test_handler_behind_a_proxy_tells_passive_from_ordinary_pages(self) -> None:
         start = """require 'Symfony/Component/HttpFoundation/autoload.php';
