@@ -317,7 +317,7 @@ class Login(Issuer):
         has_read_login = is_same_session and self.user
         if not has_read_login:
             yield from self._require_no_revocation(duplicate, user)
-        # A late page may have started a session of its own, as in Django's `cycle_key`. What it has
+        # A late page may have started a session of its own, as with a `cycle_key`. What it has
         # saved there is missing from the duplicate's session, so all of its fields are changes.
         own_fields = {} if self._has_read_cookie_session else new.fields
         args = self._timeouts(user, new.lifetime) + self._changes(new, own_fields)
