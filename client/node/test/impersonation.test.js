@@ -5,6 +5,7 @@ const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { CloakroomStore, DropInStore } = require('cloakroom-session');
 const { Sessions } = require('cloakroom-session/core');
+const { record } = require('../lib/link');
 const { connect } = require('./server');
 const { call, codeOf, inTurn, login, put, read, renew, site, user } = require('./site');
 
@@ -36,6 +37,43 @@ for (const Store of [CloakroomStore, DropInStore]) {
     const sam = await after(put(SAM), enter, put({ userId: 'bob', employee: 'ana' }));
     assert.deepEqual(await sam.run(read), { ...SAM, userId: 'bob', employee: 7 });
     assert.deepEqual(summary(await store.devices(7)), [['bob', SAM.email]]);
+  });
+
+  test(`${Store.name}: Passport's switches keep the employee's device and times`, async (t) => {
+    const { after, browser, send, store } = await start(t, { user: (data) => data.passport?.user });
+    const loginOfSam = async () => {
+      const [, [device]] = await send('SESSION.LIST', 'shop', 'sam');
+      const { handle, auth_at: authAt, abs } = record(device);
+      return { handle, authAt, abs };
+    };
+    const actAs = (id) => (req) => {
+      req.session.employee = req.session.passport.user;
+      return call(req, 'login', id, { keepSessionInfo: true });
+    };
+    const leave = inTurn((req) => { delete req.session.employee; }, login('sam'));
+    const sam = await after(login('sam'));
+    const first = await loginOfSam();
+    for (const [step, shown] of [[actAs('ana'), 'ana'], [actAs('bob'), 'bob'], [leave, 'sam']]) {
+      const copy = browser(sam.cookie);
+      await sam.run(step);
+      assert.deepEqual([await sam.run((req) => req.user), await copy.run(read)], [shown, {}]);
+      assert.deepEqual(await loginOfSam(), first);
+    }
+    assert.equal(await store.endAllDevices('sam'), 1);
+  });
+
+  test(`${Store.name}: a revocation wins over a request that is about to enter`, async (t) => {
+    const { after, send, store } = await start(t);
+    const sam = await after(put(SAM));
+    const revoke = () => send('SESSION.REVOKE', 'shop', '7', 'ALL');
+    await sam.run(inTurn(revoke, put({ employee: 7 }), regenerate, enter, save));
+    assert.deepEqual([await store.devices(7), await store.devices('ana')], [[], []]);
+  });
+
+  test(`${Store.name}: deleting the key before a logout by regenerate logs out`, async (t) => {
+    const { after, store } = await start(t);
+    await after(put(SAM), enter, inTurn(put({ employee: undefined }), regenerate));
+    assert.deepEqual(await store.devices(7), []);
   });
 
   test(`${Store.name}: naming the employee after her login fails and logs out`, async (t) => {

@@ -264,6 +264,12 @@ class Records {
     return reply?.[1];
   }
 
+  /** Replaces a session's id, without a grace period. @param {string} id @param {string} newId */
+  async rotate(id, newId) {
+    await this.oldKeys?.delete(id);
+    await this.sessions.issue('ROTATE', [keyOf(id), 'TO', keyOf(newId), 'GRACE', 0]);
+  }
+
   /** @param {string} id @param {string} [reason] if the store, and not the user, ends it */
   async destroy(id, reason) {
     await this.oldKeys?.delete(id);

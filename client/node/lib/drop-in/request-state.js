@@ -4,6 +4,7 @@
 const { ConcurrentChanges } = require('../core/concurrent-changes');
 const { NOBODY, shownUserOf } = require('../core/impersonator');
 const { replacementReason } = require('../core/reasons');
+const { noSession } = require('../link');
 const { keyOf } = require('./records');
 
 /** @import { Read, Records } from './records' */
@@ -53,6 +54,33 @@ class RequestState {
     if (!user || !this.isInPassportLogin) return false;
     this.isInPassportLogin = false;
     return true;
+  }
+
+  /**
+   * Whether the application has changed the impersonator's key of a login, as it does to begin or
+   * end an impersonation.
+   * @param {string} id @param {any} session
+   */
+  isSwitching(id, session) {
+    const read = this.reads.get(id);
+    if (!read?.user || read.isRevoked || this.hasBegunLogin) return false;
+    return (this.records.impersonator.markerIn(session) ?? '') !== (read.marker ?? '');
+  }
+
+  /**
+   * Gives a login another id. Its next save replaces the data. If this fails, destroy the old id,
+   * which ends the session under either id.
+   * @param {string} id @param {string} newId
+   */
+  async move(id, newId) {
+    const read = this.reads.get(id);
+    await this.records.rotate(id, newId);
+    const moved = await this.records.findAgain(newId, read);
+    if (!read || moved.handle !== read.handle) throw noSession();
+    this.concurrent.record(read, moved);
+    this.reads.delete(id);
+    this.remember({ ...moved, actingAs: read.actingAs, marker: read.marker, isNew: true });
+    return null;
   }
 
   /** Call it before the request ends a login, as the next may replace it. @param {Read} read */

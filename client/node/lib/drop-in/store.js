@@ -210,10 +210,21 @@ class DropInStore extends Store {
 
   /** @param {any} req @param {Callback} callback */
   regenerate(req, callback) {
-    answer(this.#destroy(String(req.sessionID), this.#tracker.enter(req)), (error) => {
+    const id = String(req.sessionID);
+    const request = this.#tracker.enter(req);
+    const replace = () => answer(this.#destroy(id, request), (error) => {
       this.generate(req);
       callback(error);
     });
+    if (!request.isSwitching(id, req.session)) {
+      replace();
+      return;
+    }
+    // A new session would restart the impersonator's timeouts, so his own moves to the new id.
+    this.generate(req);
+    const newId = String(req.sessionID);
+    const moving = this.#inTurn(id, () => request.move(id, newId));
+    answer(this.#inTurn(newId, () => moving), (error) => (error ? replace() : callback(null)));
   }
 
   /** @param {any} req @param {any} data */
