@@ -108,7 +108,7 @@ def measure_one(context: Context, site: Shards,
 
 def run_summary(context: Context) -> tuple[dict, dict]:
     def measure(peer: Peer) -> dict[str, float]:
-        found = {}
+        found: dict[str, float] = {}
         for is_scattered, asks in ((False, {"tool": ask_tool, "console": ask_console}),
                                    (True, {"scattered": ask_tool})):
             with contextlib.ExitStack() as stack:
