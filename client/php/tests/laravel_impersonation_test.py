@@ -5,7 +5,7 @@ import pathlib
 
 from laravel_remember_test import WHO, RememberCase
 from laravel_test import WAIT
-from pages import NAMESPACE, Browser, details, example, labels, owners
+from pages import NAMESPACE, Browser, details, example, labels, owners, restarted
 
 SAM = "Auth::loginUsingId('sam', true);"
 CHECKS_HASH = "$web[] = Illuminate\\Session\\Middleware\\AuthenticateSession::class;"
@@ -55,6 +55,13 @@ class OwnCode(ImpersonationCase):
             end()
             self.assertEqual((self.page("return [Auth::id(), session('impersonated_by')];"),
                               self.remembered(stolen)), ([None, None], None))
+
+    def test_logout_leaves_the_customer_remembered(self) -> None:
+        self.page(self.REMEMBER, customer := Browser(self.app))
+        self.page(self.ENTER)
+        seen = self.page("""app('events')->listen(Illuminate\\Auth\\Events\\Logout::class,
+            function () use (&$seen) { $seen = Auth::id(); }); Auth::logout(); return $seen;""")
+        self.assertEqual((seen, self.page(WHO), self.remembered(customer)), ("ana", None, "ana"))
 
     def test_password_login_ends_it(self) -> None:
         for user in ("ana", "bob", "sam"):
@@ -131,6 +138,18 @@ class Plugin(OwnCode):
                 self.page(code, guard=guard)
                 self.assertEqual((self.page(both, guard=guard), owners(self.place)),
                                  (users, [(owner, customer)]), guard)
+
+    def test_his_cookie_waits_while_he_is_at_another_guard(self) -> None:
+        both = "return [auth('admin')->id(), auth('web')->id()];"
+        for guard, owner in (("admin", "sam"), ("web", "")):
+            self.place.call("FLUSHALL")
+            self.browser = Browser(self.app)
+            self.page("auth('admin')->loginUsingId('sam', true);", guard=guard)
+            self.page(self.TAKE % "admin" + ", 'web');", guard=guard)
+            self.assertEqual((self.page(both, guard=guard), owners(self.place)),
+                             ([None, "ana"], [(owner, "ana")]), guard)
+            self.page(self.LEAVE, guard=guard)
+            self.assertEqual(self.page(both, restarted(self.browser), guard=guard), ["sam", None])
 
 
 class Variants(ImpersonationCase):

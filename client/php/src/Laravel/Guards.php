@@ -56,6 +56,16 @@ final class Guards
     }
 
     /**
+     * Whether a key is that of the employee's guard, from which he is logged out while he impersonates at another.
+     *
+     * @param array<mixed> $data
+     */
+    public function isVacated(string $key, array $data): bool
+    {
+        return preg_replace(self::KEY, '$1', $key) === ($this->crossing($data)[0] ?? null);
+    }
+
+    /**
      * Whether the customer is another kind of user than those who own sessions, so that her id means somebody else.
      *
      * @param array<mixed> $data

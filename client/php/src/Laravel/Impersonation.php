@@ -6,6 +6,7 @@ namespace Cloakroom\Laravel;
 
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Users;
+use Illuminate\Contracts\Auth\Authenticatable;
 
 /**
  * @internal What Laravel adds to an impersonation: a guard's login can enter it, leave it, or end it with a password.
@@ -19,6 +20,9 @@ final class Impersonation
     public bool $isOver = false;
     /** Whether the request has entered or left an impersonation, and has not logged in or out since. */
     public bool $hasSwitched = false;
+
+    /** @var array<string, ?Authenticatable> The customers of guards that are logging out, by guard. */
+    private array $hiddenUsers = [];
 
     public function __construct(private readonly Session $session, private readonly Guards $guards)
     {
@@ -49,6 +53,26 @@ final class Impersonation
             $attributes[self::PASSWORD] = $this->passwordDigest();
         }
         return $attributes;
+    }
+
+    /**
+     * Keeps a logout on the customer's pages from changing her remember token, which would end her cookies on all her
+     * devices. A guard changes the token only if it still has its user, so she is hidden until afterGuardLogout().
+     */
+    public function beforeGuardLogout(string $key, mixed $user): void
+    {
+        if (preg_match(Guards::KEY, $key, $match) && (string) $user === $this->session->record->actingAs) {
+            $this->hiddenUsers[$match[1]] = self::exchangeUser($match[1], null);
+        }
+    }
+
+    /** Shows the customer to the application's listeners of the logout, as the guard would. */
+    public function afterGuardLogout(string $guard): void
+    {
+        if (isset($this->hiddenUsers[$guard])) {
+            self::exchangeUser($guard, $this->hiddenUsers[$guard]);
+            unset($this->hiddenUsers[$guard]);
+        }
     }
 
     /**
@@ -114,6 +138,17 @@ final class Impersonation
                 cookie()->unqueue($name);
             }
         }
+    }
+
+    /** Sets a guard's user without an event, and returns the previous one. */
+    private static function exchangeUser(string $name, ?Authenticatable $user): ?Authenticatable
+    {
+        $exchange = function () use ($user): ?Authenticatable {
+            [$previous, $this->user] = [$this->user, $user];
+            return $previous;
+        };
+        $guard = Recaller::guardNamed($name);
+        return $guard === null ? null : $exchange->call($guard);
     }
 
     private function passwordDigest(): string

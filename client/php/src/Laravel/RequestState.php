@@ -121,6 +121,7 @@ final class RequestState
     public function afterLogout(string $guard): void
     {
         $this->session->isPassive = false;
+        $this->impersonation?->afterGuardLogout($guard);
         // No event tells that AuthenticateSession has found another password hash.
         $callers = array_column(debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 16), 'class', 'function');
         if (($callers['logout'] ?? null) === AuthenticateSession::class) {

@@ -207,7 +207,10 @@ final class Store extends \Illuminate\Session\Store
             $this->expose();
         } elseif ($state && is_string($key) && !isset($this->attributes[$key]) && str_starts_with($key, 'login_')) {
             $recaller = 'remember_' . substr($key, strlen('login_'));
-            if (request()->cookies->has($recaller)) {
+            if ($this->guards->isVacated($key, $this->attributes)) {
+                // A login with the employee's cookie would make lab404's plugin forget the impersonation.
+                request()->cookies->remove($recaller);
+            } elseif (request()->cookies->has($recaller)) {
                 $state->links()->incoming->beforeRecall($recaller);
             }
         }
@@ -230,6 +233,17 @@ final class Store extends \Illuminate\Session\Store
             }
         }
         parent::put($key, $value);
+    }
+
+    /** Removes a session value. A guard logs out by removing its key. */
+    public function remove($key): mixed
+    {
+        $value = parent::remove($key);
+        $state = $this->requestState();
+        if ($state !== null && $state->session->record->actingAs !== '') {
+            $state->impersonation()->beforeGuardLogout("$key", $value);
+        }
+        return $value;
     }
 
     /** Increments a value. For a top-level integer this is atomic, so no concurrent increment is lost. */
