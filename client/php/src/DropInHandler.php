@@ -7,6 +7,7 @@ namespace Cloakroom;
 use Cloakroom\DropIn\DeviceCalls;
 use Cloakroom\DropIn\Fields;
 use Cloakroom\DropIn\Lock;
+use Cloakroom\DropIn\Owner;
 use Cloakroom\DropIn\Passive;
 use Cloakroom\DropIn\Read;
 use Cloakroom\DropIn\Records;
@@ -50,6 +51,8 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     private ?Passive $passive = null;
     /** The session that session_start() has extended, until PHP saves or destroys it. */
     private ?Read $extended = null;
+    /** The session that enters or leaves an impersonation, until session_regenerate_id() tells its new id. */
+    private ?Read $switching = null;
 
     /**
      * @param \Redis|\Predis\Client|\Closure $redis the client, or a function that connects it at the first use
@@ -190,7 +193,12 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     {
         $this->extended = null;
         try {
-            $this->request()->destroy($id);
+            $read = $this->request()->readOf($id);
+            $isSwitch = self::isRegenerating() && (new Owner($this->records, $read))->isSwitch($_SESSION ?? []);
+            $this->switching = $isSwitch ? $read : null;
+            if (!$isSwitch) {
+                $this->request->destroy($id);
+            }
             return true;
         } catch (\Throwable $e) {
             $this->fail($id, $e);
@@ -335,13 +343,24 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             $this->extended = $request->readOf($id);
             return;
         }
-        if ($text !== '') {
+        if ($text === '') {
+            $this->prepareNewId($request, $id);
+        }
+    }
+
+    /** Stores a user's session under the id that session_regenerate_id() has chosen, before PHP would. */
+    private function prepareNewId(RequestState $request, #[\SensitiveParameter] string $id): void
+    {
+        $switching = $this->switching;
+        $this->switching = null;
+        $hasLogin = $switching !== null || $request->hasDestroyedLogin();
+        if (!$hasLogin || !self::isRegenerating(extraFrames: 2)) {
+            Settings::logIgnored($this->path);
             return;
         }
-        if ($request->hasDestroyedLogin() && self::isRegenerating(extraFrames: 1)) {
+        $isMoved = $switching !== null && $request->move($switching, $id);
+        if (!$isMoved) {
             $request->copyLogin($id);
-        } else {
-            Settings::logIgnored($this->path);
         }
     }
 
@@ -472,6 +491,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /** Loads the classes that every session needs, which is faster than autoloading them. */
     private static function loadClasses(): void
     {
+        require_once __DIR__ . '/Compat/MissingTtl.php';
         require_once __DIR__ . '/DropIn/Fields.php';
         require_once __DIR__ . '/DropIn/Read.php';
         require_once __DIR__ . '/DropIn/Records.php';

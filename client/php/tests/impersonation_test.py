@@ -27,6 +27,25 @@ class Managed(Pages):
         self.run_page(LEAVE)
         self.assertEqual((self.run_page(WHO), owners(self.place)), (["sam", None], [("sam", "")]))
 
+    def test_entering_and_leaving_keep_the_login(self) -> None:
+        self.policy("preset", "aal2")
+        self.run_page("$_SESSION['user_id'] = 'ana'; session_regenerate_id(true);")
+        before = self.listed()
+        for code, customer in (("impersonate('bob');", "bob"), (LEAVE, "")):
+            old = self.browser.copy()
+            self.run_page(code)
+            self.assertIn(("ana", customer), owners(self.place))
+            self.assertEqual(self.run_page(WHO, old), [None, None])
+            for name in ("handle", "auth_at", "abs"):
+                self.assertEqual(self.listed()[name], before[name], name)
+
+    def test_request_whose_session_has_ended_cannot_leave(self) -> None:
+        self.run_page(SAM)
+        self.run_page(ENTER)
+        with self.browser.slow("/", **self.words(self.START % self.OPTIONS + WAIT + LEAVE)):
+            self.run_page("session_destroy();", self.browser.copy())
+        self.assertEqual(self.run_page(WHO), [None, None])
+
     def test_page_that_keeps_the_id_can_enter_and_leave(self) -> None:
         self.run_page(SAM)
         cookie = self.browser.cookie

@@ -39,6 +39,20 @@ final class Owner
         return [$owner, $owner === $shown ? '' : $shown];
     }
 
+    /**
+     * Whether the data enters or leaves an impersonation in the previous session, or changes the customer.
+     *
+     * @param array<mixed> $data
+     */
+    public function isSwitch(array $data): bool
+    {
+        if ($this->key === null || (string) $this->previous?->user === '') {
+            return false;
+        }
+        [$owner, $customer] = $this->of($data);
+        return $owner === $this->previous->user && $customer !== $this->actingAs();
+    }
+
     /** Returns whom the user of the previous session impersonates, or an empty string. */
     public function actingAs(): string
     {

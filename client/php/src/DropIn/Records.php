@@ -42,8 +42,7 @@ final class Records
     /** Reads a session, first migrating it from its phpredis key if necessary. */
     public function load(#[\SensitiveParameter] string $id): Read
     {
-        // Only undoExtension() needs the TTL. A navigation is activity, and so spares older servers a failed command.
-        $read = $this->find($id, withTtl: !str_contains($_SERVER['HTTP_ACCEPT'] ?? '', 'text/html'));
+        $read = $this->find($id);
         if ($read->handle !== null || $this->oldKeys === null) {
             return $read;
         }
@@ -110,7 +109,7 @@ final class Records
     /** Returns the seconds until a session ends, or null if there is none. */
     public function secondsLeft(#[\SensitiveParameter] string $id): ?int
     {
-        $read = $this->find($id, withTtl: true);
+        $read = $this->find($id);
         if ($read->handle === null) {
             return null;
         }
@@ -121,6 +120,22 @@ final class Records
     {
         $this->oldKeys?->delete($id);
         $this->connection->callWithRetry(['SESSION.DESTROY', $this->storedId($id), 'NS', $this->namespace]);
+    }
+
+    /**
+     * Gives a session a new id, without a grace period. Returns false if the server refuses that, as for a session
+     * that has ended, or an id that is too short for a token.
+     */
+    public function rotate(#[\SensitiveParameter] string $id, #[\SensitiveParameter] string $newId): bool
+    {
+        $this->oldKeys?->delete($id);
+        $args = ['SESSION.ROTATE', $this->storedId($id), 'TO', $newId, 'GRACE', 0, 'NS', $this->namespace];
+        try {
+            $this->connection->callWithRetry($args);
+            return true;
+        } catch (StoreException $e) {
+            return $e->isLostReply() ? throw $e : false;
+        }
     }
 
     /** Stores a session's latest fields and its updates in `$read`. Returns false if it has ended since that read. */
@@ -205,14 +220,13 @@ final class Records
         return ['USER', $user, ...Connection::pairs('META', $meta + Users::meta($this->meta))];
     }
 
-    private function find(#[\SensitiveParameter] string $id, bool $withTtl = false): Read
+    private function find(#[\SensitiveParameter] string $id): Read
     {
-        $ttlOption = $withTtl && !isset($this->connection->lacks['WITHTTL']) ? ['WITHTTL' => []] : [];
-        $reply = $this->call('SESSION.LOAD', $this->storedId($id), ['JOINED'], $ttlOption + ['WITHVERSION' => []]);
+        $reply = $this->call('SESSION.LOAD', $this->storedId($id), ['JOINED'], ['WITHTTL' => [], 'WITHVERSION' => []]);
         if ($reply === null) {
             return new Read($id);
         }
-        $hasTtl = $ttlOption && !isset($this->connection->lacks['WITHTTL']);
+        $hasTtl = !isset($this->connection->lacks['WITHTTL']);
         if ((\count($reply) - (int) $hasTtl) % 2 === 1) {
             $reply = OlderServer::withMissingVersion($reply);
         }

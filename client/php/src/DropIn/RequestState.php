@@ -108,6 +108,24 @@ final class RequestState
         $this->explainDestroyed($user);
     }
 
+    /**
+     * Moves a session to the id that session_regenerate_id() has chosen, so that it keeps its device and timeouts. If
+     * the server refuses, this destroys the session as PHP has asked, and returns false.
+     */
+    public function move(Read $old, #[\SensitiveParameter] string $id): bool
+    {
+        $isMoved = $this->records->rotate($old->id, $id);
+        if (!$isMoved) {
+            $this->destroy($old->id);
+            return false;
+        }
+        unset($this->reads[$old->id]);
+        $moved = new Read($id, $old->handle, $old->user, $old->fields);
+        [$moved->text, $moved->seen, $moved->updated] = [null, $old->seen, $old->updated];
+        $this->remember($moved, isNew: false);
+        return true;
+    }
+
     /** Deletes the session that copyLogin() saved in advance if PHP never wrote it, as after session_abort(). */
     public function discardCopy(): void
     {

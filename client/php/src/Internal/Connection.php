@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
+use Cloakroom\Compat\MissingTtl;
 use Cloakroom\Compat\OlderServer;
 use Cloakroom\StoreException;
 
@@ -65,16 +66,12 @@ final class Connection
      */
     public function call(array $args, ?\Closure $expected = null, ?\Closure $age = null, array $optional = []): mixed
     {
-        $all = $args;
-        foreach ($optional as $name => $arguments) {
-            \array_push($all, $name, ...$arguments);
-        }
         $client = null;
         $knownOptions = null;
         try {
             $redis = ($this->client)();
             $client = $redis instanceof \Redis ? new PhpRedis($redis) : new Predis($redis);
-            $reply = $client->send($all, $age);
+            $reply = $client->send($this->withOptions($args, $optional, $redis), $age);
             if ($reply instanceof StoreException) {
                 $knownOptions = OlderServer::withoutUnknownOption($reply, $optional);
             }
@@ -90,7 +87,7 @@ final class Connection
             throw $e instanceof StoreException ? $e : new StoreException($e->getMessage(), $e);
         }
         if ($knownOptions !== null) {
-            $this->lacks[$reply->unknownOption()] = true;
+            $this->noteLack($reply->unknownOption(), $redis);
             return $this->call($args, $expected, $age, $knownOptions);
         }
         if ($reply instanceof StoreException) {
@@ -210,5 +207,30 @@ final class Connection
         $nonce = bin2hex(random_bytes(8));
         $reply = $client->send(['ECHO', $nonce]);
         return $reply instanceof StoreException ? stripos($reply->getMessage(), "'echo'") !== false : $reply === $nonce;
+    }
+
+    /**
+     * @param list<string|int> $args
+     * @param array<string, list<int>> $optional
+     * @return list<string|int>
+     */
+    private function withOptions(array $args, array $optional, object $redis): array
+    {
+        if (isset($optional['WITHTTL']) && (isset($this->lacks['WITHTTL']) || MissingTtl::isKnown($redis))) {
+            $this->lacks['WITHTTL'] = true;
+            unset($optional['WITHTTL']);
+        }
+        foreach ($optional as $name => $arguments) {
+            \array_push($args, $name, ...$arguments);
+        }
+        return $args;
+    }
+
+    private function noteLack(string $option, object $redis): void
+    {
+        $this->lacks[$option] = true;
+        if ($option === 'WITHTTL') {
+            MissingTtl::note($redis);
+        }
     }
 }
