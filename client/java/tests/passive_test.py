@@ -4,6 +4,7 @@ import time
 
 from apps import Browser
 from cases import named
+from on_disk import wait_for
 from remember_test import COOKIE, restarted
 from shop import ShopCase, calls, id_of, sign_in
 
@@ -40,6 +41,15 @@ class Passive(ShopCase):
             each.get("/me")
         self.assertNotEqual(last_access(), before[0])
         self.assertGreater(self.deadline(ours), before[1] + 10)
+
+    def test_long_poll_that_drops_its_session_lets_it_end(self) -> None:
+        browser = self.login()
+        calls(browser, ["setInterval", 2])
+        self.place.call("BLPOP", "nothing", "0.02")
+        sent: list[bytes] = []
+        with browser.app.tap.calling(sent.append), browser.slow("/poll-without-save"):
+            wait_for(lambda: self.place.call("SESSION.GET", id_of(browser), "NOTOUCH") is None)
+        self.assertEqual(sent, [b"SESSION.GET"])
 
     def test_mark_works_with_other_set_ups(self) -> None:
         for options in "lettuce+own-filter", "jedis+immediate+limit", "lettuce+always+events":

@@ -112,6 +112,9 @@ class Recent {
         cart = request.getSession().getAttribute("cart");
         request.removeAttribute(SessionRepository.class.getName() + ".CURRENT_SESSION");
       }
+      if (request.getParameter("gate") != null) {
+        Pages.waitAt(Integer.parseInt(request.getParameter("gate")));
+      }
       response.getWriter().print("{\"cart\": \"" + cart + "\"}");
     });
     polls.addUrlPatterns("/poll-by-id", "/poll-without-save");

@@ -2,6 +2,7 @@ package cloakroom.spring;
 
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.dao.DataAccessException;
@@ -27,15 +28,19 @@ final class Extension {
     this.ttlMs = ttlMs;
   }
 
-  /** Follows the first use of the HttpSession. The timer fires at half of the time that is left. */
-  void startTimer() {
+  /**
+   * Follows the first use of the HttpSession. The timer fires at half of the time that is left.
+   *
+   * @param isStillUse asked on another thread when the timer fires
+   */
+  void startTimer(BooleanSupplier isStillUse) {
     if (timer != null) {
       return;
     }
     timer = new CompletableFuture<Boolean>()
         .completeOnTimeout(true, ttlMs / 2, TimeUnit.MILLISECONDS);
     timer.thenAccept(hasFired -> {
-      if (hasFired) {
+      if (hasFired && isStillUse.getAsBoolean()) {
         CompletableFuture.runAsync(this::send);
       }
     });

@@ -16,6 +16,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import org.springframework.session.web.http.SessionRepositoryFilter;
 
 /**
  * What the store remembers about one request, beside the session's data. All of the request's
@@ -39,6 +40,10 @@ final class RequestState {
 
   private static final ThreadLocal<RequestState> CURRENT = new ThreadLocal<>();
   private static final int AGENT_LENGTH_MAX = 256;
+
+  /** The request attribute with the session that Spring will save. */
+  private static final String CURRENT_SESSION =
+      SessionRepositoryFilter.SESSION_REPOSITORY_ATTR + ".CURRENT_SESSION";
 
   /** The request's own session, which is the one behind its HttpSession, or null. */
   CloakroomSession ownSession;
@@ -103,7 +108,7 @@ final class RequestState {
   Extension extension;
 
   /** Whether the application has put the session's last access back to the stored time. */
-  private boolean isUseWithdrawn;
+  private volatile boolean isUseWithdrawn;
 
   // These three are null outside of a request.
   private HttpServletRequest request;
@@ -227,8 +232,13 @@ final class RequestState {
   void noteUse(boolean isUse) {
     isUseWithdrawn = !isUse;
     if (extension != null) {
-      extension.startTimer();
+      extension.startTimer(this::isStillUse);
     }
+  }
+
+  /** Whether Spring's repositories would extend the session if the request ended now. */
+  private boolean isStillUse() {
+    return !isUseWithdrawn && (request == null || request.getAttribute(CURRENT_SESSION) != null);
   }
 
   /** Sends the extension if it is due, and the request has used its HttpSession. */
