@@ -91,6 +91,14 @@ class Cases:
         calls(Browser(self.app), ["RoleOfOthers", self.name, "GUEST"])
         self.assertEqual(self.owner(browser), (self.name, self.customer))
 
+    def test_new_name_of_the_customer_does_not_make_it_hers(self) -> None:
+        """A page that changes her email stores her login again, without a password or a new id."""
+        browser, renamed = self.acting(), self.place.new_user()
+        calls(browser, ["rename", renamed])
+        self.assertEqual((browser.user, self.owner(browser)), (renamed, (self.name, renamed)))
+        self.place.call("SESSION.BLOCK", NAMESPACE, self.name)
+        self.assertIsNone(browser.user)
+
     def test_springs_session_limit_counts_it_for_him_alone(self) -> None:
         app = self.variant("limit+single+persistent")
         customer, browser = self.signed_in(self.customer, app, REMEMBER), self.acting(app)

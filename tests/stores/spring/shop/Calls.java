@@ -119,6 +119,8 @@ class Calls {
       }
       case "loginCustomer" -> request.getSession().setAttribute(SPRING_SECURITY_CONTEXT_KEY,
           contextOf(new Customer(), "USER"));
+      case "rename" ->
+          request.getSession().setAttribute(SPRING_SECURITY_CONTEXT_KEY, contextOf(first, "USER"));
       case "role" -> request.getSession().setAttribute(SPRING_SECURITY_CONTEXT_KEY,
           withRole(request.getSession().getAttribute(SPRING_SECURITY_CONTEXT_KEY), first));
       case "setMap" -> {

@@ -62,13 +62,16 @@ record Ownership(Backend backend, CloakroomSession session) {
     return new Owner(stored().user(), shown.equals(stored().user()) ? named.actingAs() : shown);
   }
 
-  /** An application that refreshes the customer's roles may lose the way back. That is no login. */
+  /**
+   * An application that refreshes the customer's roles or name may lose the way back. That is no
+   * login.
+   */
   private Owner withoutImpersonator(Owner named, Set<String> changed) {
-    if (named.user().equals(stored().owner().actingAs()) && !isLogin()) {
-      return stored().owner();
+    if (isStoredUserUnderAnotherName(named.user(), changed)) {
+      return Owner.of(stored().user());
     }
-    boolean isSameUser = isStoredUserUnderAnotherName(named.user(), changed);
-    return isSameUser ? Owner.of(stored().user()) : named;
+    boolean goesOn = stored().owner().isImpersonating() && !isLogin();
+    return goesOn ? new Owner(stored().user(), named.user()) : named;
   }
 
   /**
@@ -114,7 +117,17 @@ record Ownership(Backend backend, CloakroomSession session) {
     boolean hasNewPrincipalAndId =
         session.firstRead().isSaved() && session.hasFreshId() && !attributes().hasSamePrincipal();
     return hasNewPrincipalAndId || session.requestState().hasCheckedCredential
-        || !session.userInAttributes().equals(origin().owner().shownUser());
+        || showsAnotherUser();
+  }
+
+  /** Under the same id, a name other than the employee's may be the customer's new one. */
+  private boolean showsAnotherUser() {
+    Owner before = origin().owner();
+    String shown = session.userInAttributes();
+    if (before.isImpersonating() && !session.hasFreshId()) {
+      return shown.equals(before.user());
+    }
+    return !shown.equals(before.shownUser());
   }
 
   // The attribute in which the application's own code names the impersonator.
