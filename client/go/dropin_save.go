@@ -148,19 +148,29 @@ func (r *dropInRequest[K]) endLogin(ctx context.Context, save *pendingSave) erro
 		return err
 	}
 	save.changes = save.fields
+	wasImpersonated := save.base.isImpersonated()
 	err := r.sendSave(ctx, save, r.userOption(save.user, r.store.metaChangesOf(save)),
 		r.authAgeOption(save.user), "REPLACE")
-	if save.isStored && save.user != "" {
+	if !save.isStored {
+		return err
+	}
+	if save.user != "" {
 		r.store.explainLogout(ctx, save.id, replacedByLogin)
 	}
-	return err
+	if !wasImpersonated {
+		return nil
+	}
+	// A server before 0.7.0 keeps this meta. As part of a login, the empty value would make the audit
+	// log say that the new user has left an impersonation.
+	save.changes = nil
+	return r.sendSave(ctx, save, metaOption([]any{actingAsMeta, ""}))
 }
 
-// metaChangesOf returns the meta for a save that changes the user under the same id. It empties that
-// of the login which ends, because a server before 0.7.0 would keep it.
+// metaChangesOf returns the meta for a save that changes the user under the same id. It empties the
+// label of the login which ends, because a server before 0.7.0 would keep it.
 func (d *DropIn[K]) metaChangesOf(save *pendingSave) []any {
 	next := d.metaOfLogin(save.fields, save.user, save.actingAs)
-	previous := loginMeta{actingAs: save.base.actingAs}
+	var previous loginMeta
 	if next.label == "" && save.base.user != "" {
 		previous.label = d.labelIn(save.base.fields)
 	}

@@ -5,6 +5,7 @@ package gorillastore_test
 import (
 	"fmt"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -66,6 +67,26 @@ func TestImpersonationUnderTheSameID(t *testing.T) {
 		cookie := o.acting()
 		o.check(cookie, "ana by sam, sam:ana")
 		o.check(open(o.Store, cookie).become(next[0], next[1]), want)
+	}
+}
+
+func TestCustomersLoginIsNotReportedAsLeavingAnImpersonation(t *testing.T) {
+	o := startOffice(t)
+	cookie := o.acting()
+	channel := o.server.Client.Subscribe(t.Context(), "__sessions__:shop")
+	defer channel.Close()
+	if _, err := channel.Receive(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	open(o.Store, cookie).become("ana", nil)
+	open(o.Store, "").become("last", nil)
+	for message := range channel.Channel() {
+		if strings.Contains(message.Payload, `"last"`) {
+			return
+		}
+		if strings.Contains(message.Payload, `"impersonation"`) {
+			t.Error(message.Payload)
+		}
 	}
 }
 
