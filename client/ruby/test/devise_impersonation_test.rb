@@ -83,6 +83,32 @@ module DeviseImpersonationCases
     assert_equal [nil, ["password changed"]], [who, @client.ended_devices(@user.id).map(&:detail)]
   end
 
+  def test_her_password_change_elsewhere_costs_him_no_remembered_device
+    @client.call("SESSION.POLICY", "site", "SET", "history", 60)
+    before = handles
+    tablet = device.log_in(@user, remember: false)
+    [@laptop, tablet].each { |browser| enter(browser) }
+    @customer.update!(password: "a new one")
+    assert_equal [@user.id, nil, before, [nil]], [who, who(tablet), handles, acting_as]
+    assert_equal [@user.id, before], [who(@laptop.restart), handles]
+    assert_equal ["password of the impersonated user changed"], @client.ended_devices(@user.id).map(&:detail)
+  end
+
+  def test_remembered_employee_does_not_time_out
+    enter && who
+    assert_equal [@customer.id, @user.id], later(31) { [who, who(@laptop.restart)] }
+  end
+
+  def test_employees_timeout_applies_on_her_pages
+    Admin.stub(:timeout_in, 5.minutes) do
+      enter(browser = device.log_in(@admin, remember: false), :admin)
+      [0, 4, 8].each { |minutes| assert_equal @customer.id, later(minutes) { who(browser) } }
+      assert_in_delta 120, later(11) { poll(browser) }, 50
+      later(14) { who(browser) }
+      assert_equal [nil, []], [who(browser), acting_as("admin:#{@admin.id}")]
+    end
+  end
+
   def test_her_password_change_on_her_pages_is_no_login
     enter
     @laptop.run do |cloakroom|
@@ -104,6 +130,7 @@ module DeviseImpersonationCases
   end
 
   def test_block_reaches_an_employee_who_has_logged_in_second
+    @admin = Admin.create!(email: "second.#{name}@example.org", password: "for tests") if @admin.id == @user.id
     enter(@laptop.log_in(@admin), :admin)
     assert_equal @customer.id, who
     @client.call("SESSION.BLOCK", "site", "admin:#{@admin.id}")
@@ -165,6 +192,14 @@ class MasqueradeTest < Minitest::Test
   def enter(browser = @laptop, scope = :user, customer = @customer) = browser.run { begin_masquerade(customer, scope) }
 
   def leave(browser = @laptop, _model = User) = browser.run { end_masquerade }
+
+  def test_logout_leaves_no_time_that_would_end_his_next_login
+    admin = @admin
+    enter(browser = device.log_in(admin, remember: false), :admin)
+    browser.run { current_user && session[:cart] = 1 }
+    browser.run { sign_out(:user) }
+    assert(later(31) { browser.run { sign_in(admin) && admin_signed_in? } })
+  end
 
   def test_filter_that_writes_no_marker_impersonates_only_with_an_employee
     customer = @customer

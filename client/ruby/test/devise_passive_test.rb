@@ -6,10 +6,6 @@ require_relative "devise_steps"
 class DevisePassiveTest < Minitest::Test
   include DeviseSteps
 
-  def later(minutes, &block) = Time.stub(:now, Time.now + minutes.minutes, &block)
-
-  def poll(browser) = browser.run { |cloakroom| current_user.then { cloakroom.passive! || cloakroom.ends_in } }
-
   def test_polling_does_not_restart_devises_timeout
     @client.call("SESSION.POLICY", "site", "SET", "idle", "1d")
     phone = device.log_in(@user, remember: false)

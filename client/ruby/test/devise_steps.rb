@@ -37,6 +37,11 @@ module DeviseSteps
 
   def advance(seconds) = @client.call("TEST.ADVANCE", seconds * 1000)
 
+  def poll(browser) = browser.run { |cloakroom| current_user.then { cloakroom.passive! || cloakroom.ends_in } }
+
+  # Moves the application's clock during the block.
+  def later(minutes, &block) = Time.stub(:now, Time.now + minutes.minutes, &block)
+
   # During the block, the server answers the commands of "remember me" secrets with this error.
   def refusing_secrets(error, &block)
     store = @laptop.request.env["cloakroom"].client.connection

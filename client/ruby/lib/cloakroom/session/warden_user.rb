@@ -4,7 +4,13 @@ module Cloakroom
   module Session
     # A user as Warden stores her: the session +key+ of a scope, and its +value+.
     WardenUser = Struct.new(:key, :value) do
+      # The employee who impersonates in a session with these +data+, or nil.
+      def self.employee_in(data) = data[ImpersonationKeys::EMPLOYEE]&.then { |pair| new(*pair) }
+
       def scope = key[Users::WARDEN_KEY, 1].to_sym
+
+      # The session key of Warden's other data for the scope.
+      def data_key = "warden.user.#{scope}.session"
 
       # Returns the application's object for the user, or nil if it rejects the value. Unlike Warden's +user+, this runs
       # no callbacks, and changes neither the session nor Warden's cache.

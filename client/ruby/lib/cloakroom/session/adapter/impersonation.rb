@@ -61,7 +61,7 @@ module Cloakroom
 
       # Ends the session if Warden no longer accepts the employee. It does not ask by itself, because his key is gone.
       def check_employee
-        stored = core.data[ImpersonationKeys::EMPLOYEE]&.then { |pair| WardenUser.new(*pair) }
+        stored = WardenUser.employee_in(core.data)
         return if stored.nil? || stored.fetch(@state.browser.request)
 
         token = core.record.token
@@ -173,11 +173,18 @@ module Cloakroom
 
       # The customer's scope must not outlast the impersonation, unless she has logged in herself.
       def without_customer(data, arrivals)
-        rest = @keys.strip(data)
+        rest = without_employee(data)
         customer = @users.warden_user(data, core.acting_as)
         return rest if customer.nil? || arrivals.include?(core.acting_as) || @users.names(data).one?
 
-        rest.except(customer.key, customer.key.sub(/\.key\z/, ".session"))
+        rest.except(customer.key, customer.data_key)
+      end
+
+      # The time of the employee's last request would make Devise end his next login.
+      def without_employee(data)
+        employee = WardenUser.employee_in(edits.before)
+        rest = @keys.strip(data)
+        employee && !rest.key?(employee.key) ? rest.except(employee.data_key) : rest
       end
     end
   end

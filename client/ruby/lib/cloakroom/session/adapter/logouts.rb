@@ -8,6 +8,9 @@ module Cloakroom
     # it signs the customer in, and so may the code of a site with the option +impersonator+. The effects of the logout
     # then wait for #complete, which runs before the session is saved, and even if the request fails.
     class Logouts
+      CUSTOMERS_PASSWORD_CHANGED = "password of the impersonated user changed"
+      private_constant :CUSTOMERS_PASSWORD_CHANGED
+
       # The first user whose key the request has deleted.
       attr_reader :first_user
 
@@ -34,10 +37,11 @@ module Cloakroom
         return if key != @owner_key || @explained
 
         @explained = true
+        is_customer = core.acting_as && !edits.users_before.include?(core.user)
+        admit_employee if is_customer
         return unless WardenUser.new(key, edits.before[key]).password_changed?
 
-        token = core.record.token
-        run_or_defer(core.user) { @state.client.explain(token, Client::PASSWORD_CHANGED) }
+        explain(is_customer ? CUSTOMERS_PASSWORD_CHANGED : Client::PASSWORD_CHANGED)
       end
 
       # Runs the block, which is an effect of the logout of +user+, now or in #complete.
@@ -70,6 +74,17 @@ module Cloakroom
         return false if names.include?(core.user)
 
         edits.users_before.include?(core.user) || names.none?(core.acting_as)
+      end
+
+      def explain(detail)
+        token = core.record.token
+        run_or_defer(core.user) { @state.client.explain(token, detail) }
+      end
+
+      # Losing the customer is no logout of the employee's, so his remember cookie may still return him to his login.
+      def admit_employee
+        @owner_key = nil
+        @state.contents.restore(@users.impersonation_keys.strip(data))
       end
 
       def remove_owner(keys)

@@ -116,6 +116,15 @@ module Cloakroom
         end
       end
 
+      # The object that Devise's timeout asks whether a user is remembered. On a customer's pages, the employee counts.
+      module RememberedEmployees
+        def remember_me_is_active?(resource)
+          employee = WardenUser.employee_in(warden.raw_session) if request.env[RememberMe::KEY]
+          record = employee&.fetch(request)
+          super || (!record.nil? && super(record))
+        end
+      end
+
       # devise_masquerade's helpers. Its filter +masquerade!+ switches the user without writing a marker.
       module Masquerades
         private
@@ -179,7 +188,7 @@ module Cloakroom
       ::Devise::Strategies::Rememberable.prepend(RememberStrategy)
       ::Devise::Strategies::DatabaseAuthenticatable.prepend(PasswordStrategy)
       ::Devise::Controllers::Rememberable.prepend(Cookies)
-      ::Devise::Hooks::Proxy.prepend(LogoutCookies)
+      ::Devise::Hooks::Proxy.prepend(LogoutCookies, RememberedEmployees)
       ::Devise::Controllers::Helpers.prepend(Helpers)
       ::Devise::Models::DatabaseAuthenticatable.prepend(Passwords)
       ::Devise::Models::Recoverable::ClassMethods.prepend(Resets)
@@ -194,6 +203,10 @@ module Cloakroom
         else
           remember_me.user_stored(options[:scope])
         end
+      end
+
+      Warden::Manager.prepend_after_fetch do |_, warden, options|
+        DeviseTimeouts.check_employee(warden, options[:scope]) if warden.env[RememberMe::KEY]
       end
 
       Warden::Manager.after_failed_fetch do |_, warden, options|
