@@ -171,7 +171,7 @@ class Libraries(PageCase):
                 f"127.0.0.1:{server.port}").splitlines()
         self.assertEqual(lines, ["sam@example.org password changed", "as ana", "as "])
         self.assertAlmostEqual(int(first), 1600, delta=120)
-        self.assertEqual(second, "0")
+        self.assertEqual(second, "null")
 
 
 if __name__ == "__main__":

@@ -50,9 +50,10 @@ class Sections(PageCase):
             self.assertEqual((meta["acting_as"], meta["user_label"]),
                              (customer, b"ana@example.org"))
         before = self.device()["deadline"]
-        self.assertAlmostEqual(json.loads(self.visit("phone", "/timeout"))["seconds"], 14 * 86400,
-                               delta=600)
+        self.assertAlmostEqual(json.loads(self.visit("phone", "/timeout")), 14 * 86400, delta=600)
         self.assertAlmostEqual(self.device()["deadline"], before, delta=2)
+        self.visit("visitor", "/")  # The form's CSRF token starts a session.
+        self.assertIsNone(json.loads(self.visit("visitor", "/timeout")))
 
 
 if __name__ == "__main__":
