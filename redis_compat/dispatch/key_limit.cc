@@ -40,14 +40,14 @@ Error KeysAreFull() {
       "command not allowed when used memory > 'maxmemory'. Keys have reached 'maxmemory-keys'."};
 }
 
-// With a limit of 25%, this lets keys double. A queue of rq's smallest jobs grows by 80% while it
+// With a limit of 25%, this lets keys grow by 120%. A queue of rq's smallest jobs doubles while it
 // drains, because finished jobs and their results are kept.
 bool FitsWorkerMargin(const ServerControl& server, const ClientState& client,
                       const MemoryBudgets& budgets, size_t bytes) {
   if (!server.users.IsQueueWorker(client.auth.user)) return false;
   const uint64_t limit = budgets.keys.limit();
   const uint64_t all = budgets.all.limit();
-  return budgets.keys.Counted() + bytes <= limit + (all > limit ? (all - limit) / 3 : limit);
+  return budgets.keys.Counted() + bytes <= limit + (all > limit ? (all - limit) / 5 * 2 : limit);
 }
 
 bool ScriptGrowth::Stops(const Script& script, const MemoryBudgets& budgets) {

@@ -19,7 +19,7 @@ namespace cloakroom {
 [[nodiscard]] bool GrowsKeys(const MultiQueue& queue);
 
 /// Whether the client may add `bytes` to the keys although their limit refuses that. Its account
-/// must have the rule queue-worker. The keys may then take a third of the rest of maxmemory, or
+/// must have the rule queue-worker. The keys may then take 40% of the rest of maxmemory, or
 /// twice their limit without a larger maxmemory. `budgets` must be freshly measured.
 [[nodiscard]] bool FitsWorkerMargin(const ServerControl& server, const ClientState& client,
                                     const MemoryBudgets& budgets, size_t bytes = 0);

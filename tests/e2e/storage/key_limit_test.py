@@ -62,8 +62,8 @@ class KeyLimit(ReplicaCase):
 
     def test_workers_account_has_bounded_room_above_the_limit(self) -> None:
         store = "return redis.call('SET', KEYS[1], ARGV[1])"
-        larger = (*GUIDE, "--maxmemory", "22mb", "--maxmemory-keys", "4mb")
-        for options, bound in (larger, 10 * MIB), (("--maxmemory-keys", "4mb"), 8 * MIB):
+        larger = (*GUIDE, "--maxmemory", "24mb", "--maxmemory-keys", "4mb")
+        for options, bound in (larger, 12 * MIB), (("--maxmemory-keys", "4mb"), 8 * MIB):
             server, client = self.start(*options)
             worker = self.worker_of(server, client)
             self.fill_queue(client)
