@@ -188,7 +188,7 @@ void Iteration::AnswerBusy(Connection& connection) {
   visits_.clear();
   args_.Clear();
   Parse(connection);
-  for (const Item& item : items_) {
+  for (Item& item : items_) {
     if (connection.queue != Queue::kRunning) break;
     if (forwarder_ != nullptr && Forwards(item)) continue;
     if (item.malformed) {
@@ -302,7 +302,7 @@ Args Iteration::ArgsOf(const Item& item) const {
 }
 
 void Iteration::ExecuteGroup() {
-  for (const Item& item : items_) {
+  for (Item& item : items_) {
     if (item.connection->queue != Queue::kRunning) continue;
     const bool exhausted = item.connection->used_us >= item.connection->share_us;
     if (late_ || stopped_ || exhausted) {
@@ -376,9 +376,25 @@ void Iteration::Execute(const Item& item) {
   Finish(connection, outcome, start);
 }
 
+/// Removes Routing::too_new_option from a request's arguments, and returns the request's new
+/// encoding. Returns an empty string if there is no such option.
+std::string Iteration::DropTooNewOption(Item& item, const Routing& routing) {
+  std::string bytes;
+  if (routing.too_new_option == nullptr || control_.cluster == nullptr) return bytes;
+  const Topology* const topology = control_.cluster->topology();
+  if (topology == nullptr) return bytes;
+  const size_t option = routing.too_new_option(*topology, ArgsOf(item));
+  if (option == 0) return bytes;
+  const auto rest = std::span(args_.views).subspan(item.first_arg, item.arg_count).subspan(option);
+  std::shift_left(rest.begin(), rest.end(), 2);
+  item.arg_count -= 2;
+  AppendCommand(bytes, ArgsOf(item).all());
+  return bytes;
+}
+
 /// Forwards a request to the primary, or suspends it until the primary's earlier replies arrive.
 /// Returns false if the request should run locally.
-bool Iteration::Forwards(const Item& item) {
+bool Iteration::Forwards(Item& item) {
   Connection& connection = *item.connection;
   const Command* command = item.malformed ? nullptr : item.prepared.command;
   if (command != nullptr &&
@@ -389,8 +405,11 @@ bool Iteration::Forwards(const Item& item) {
   if (command != nullptr && (command->spec->flags & kAllowBusy) != 0 &&
       command->spec->routing.asks_all() && dispatcher_.busy())
     command = nullptr;
-  switch (forwarder_->Take(connection, command, ArgsOf(item), item.prepared.first_key,
-                           connection.input().unread().substr(0, item.bytes))) {
+  const std::string shortened =
+      command != nullptr ? DropTooNewOption(item, command->spec->routing) : "";
+  const std::string_view bytes =
+      shortened.empty() ? connection.input().unread().substr(0, item.bytes) : shortened;
+  switch (forwarder_->Take(connection, command, ArgsOf(item), item.prepared.first_key, bytes)) {
     case Forwarder::Verdict::kHere:
       return false;
     case Forwarder::Verdict::kPaused:

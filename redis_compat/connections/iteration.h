@@ -131,7 +131,8 @@ class Iteration final : public ConnectionEvents {
   void Admit(Connection& connection, size_t first_item);
   void ExecuteGroup();
   void Execute(const Item& item);
-  [[nodiscard]] bool Forwards(const Item& item);
+  [[nodiscard]] bool Forwards(Item& item);
+  [[nodiscard]] std::string DropTooNewOption(Item& item, const Routing& routing);
   void Suspend(const Item& item, Queue queue);
   void ServeBlocked();
   static void RecordLease(const Item& item);

@@ -226,7 +226,7 @@ constexpr CommandSpec kSession[] = {
     Newer(SessionRow<opt::SessionForget>("session.forget", -3,
                                          kEnd | kUserSessions | kNoScript | kNoMulti, kSecond,
                                          "Logs out: ends the remembered session of a secret",
-                                         SessionForget, ByDeviceId(kRevokeRouting)),
+                                         SessionForget, ByDeviceId(kEndingRouting)),
           "0.6.0"),
     Newer(TokenRow<opt::SessionLoad>("session.load", -3, kReadonly | kFast, kSecond,
                                      "Reads the session of a framework's id, without extending it",
@@ -258,7 +258,7 @@ constexpr CommandSpec kSession[] = {
           "0.4.0"),
     BlockRow<opt::SessionBlock>("session.block", -3,
                                 "Ends a user's sessions, and refuses further logins", SessionBlock,
-                                kRevokeRouting),
+                                kEndingRouting),
     BlockRow<opt::SessionUnblock>("session.unblock", 3, "Lets a blocked user log in again",
                                   SessionUnblock),
     Newer(Dangerous(SessionRow<opt::SessionBlocked>(

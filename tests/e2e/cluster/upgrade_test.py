@@ -133,6 +133,35 @@ class SessionLimits(SeveralShards):
 
 
 class From060(SessionLimits):
+    def test_revocations_with_a_reason_reach_an_old_primary(self) -> None:
+        with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
+            nodes = self.grow(2, 0)
+        nodes[0].server.stop()
+        nodes[0].start()
+        wait_for(lambda: all(is_level(each, 2) for each in nodes))
+        call, users = self.connect(nodes[0]).call, ["REASON", *range(19)]
+
+        def in_transaction(user):
+            call("MULTI")
+            call("SESSION.REVOKE", "web", user, "ALL", "REASON", "")
+            return call("EXEC")[0]
+
+        def by_address():
+            cursor, total = 0, 0
+            while cursor != b"0":
+                cursor, ended = call("SESSION.REVOKEMATCH", "web", "REASON", "attack",
+                                     "CURSOR", cursor, "IP", "10.0.0.1")
+                total += ended
+            return total
+
+        for revoke in (lambda: sum(call("SESSION.REVOKE", "web", user, "REASON", user, "ALL")
+                                   for user in users),
+                       lambda: sum(map(in_transaction, users)), by_address,
+                       lambda: call("SESSION.REVOKEALL", "web", "REASON", "leak")):
+            for user in users:
+                nodes[0].insist("SESSION.CREATE", "web", user, "META", 1, "ip", "10.0.0.1")
+            self.assertEqual(revoke(), len(users))
+
     def test_workers_rule_waits_until_the_last_old_node_is_upgraded(self) -> None:
         last, others = self.upgrade_all_but_one()
         rules = ("on", "nopass", "~*", "+@all")
