@@ -78,14 +78,18 @@ Result<ReplyTree> RecordOfName(Conversation& server, const UsersRequest& request
 Result<std::string> ShowWithoutRecord(Conversation& server, const UsersRequest& request,
                                       const Result<ReplyTree>& record) {
   using enum ReplyKind;
-  TRY(const NamedUser user, UserNames(server, request.ns, {}).Find(request.id));
+  UserNames names(server, request.ns, {});
+  TRY(const NamedUser user, names.Find(request.id));
   const std::string label = LabelOfUser(server, request.ns, user.id);
-  if (label.empty() && !record) return tl::unexpected(record.error());
   const ReplyTree block = BlockOfUser(server, request.ns, user.id);
-  if (label.empty())
+  const std::string caveat = user.caveat.empty() ? "" : "; " + user.caveat;
+  if (label.empty() && record)
     return Fail(Code::kNotFound, "there is no user {} in {}{}{}", request.id, request.ns,
                 block.is_aggregate() ? ", but that id is blocked " + DescribeBlock(block) : "",
-                user.caveat.empty() ? "" : "; " + user.caveat);
+                caveat);
+  if (label.empty() && !block.is_aggregate() && !names.HasSessions(user.id))
+    return Fail(record.error().code, "{}; no session, label or block of {} was found in {}{}",
+                record.error().message, request.id, request.ns, caveat);
   ReplyTree map{
       kMap, "", {{kString, "id"}, {kString, user.id}, {kString, "label"}, {kString, label}}};
   if (block.is_aggregate()) map.elements.insert(map.elements.end(), {{kString, "block"}, block});

@@ -129,6 +129,12 @@ class Labels(SupportCase):
                          [{"id": "42", "label": EMAIL, "status": "blocked"},
                           {"id": "43", "label": "joana@example.org", "status": "logged in"}])
 
+    def test_support_sees_the_block_of_a_user_whose_label_is_gone(self) -> None:
+        self.call("SESSION.BLOCK", "blog", 42, "REASON", "fraud")
+        self.as_support()
+        self.assertRegex(self.cli("users", "show", "blog", "42"), "42 in blog\nBlocked .*fraud")
+        self.assertIn("blog keeps no history", self.cli("users", "show", "blog", EMAIL, code=1))
+
     def test_two_users_with_one_label_are_listed_and_neither_is_chosen(self) -> None:
         token = self.labelled(42, EMAIL)
         self.call("SESSION.DESTROY", self.labelled(57, EMAIL.lower()))
