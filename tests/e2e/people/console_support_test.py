@@ -194,6 +194,21 @@ class Attack(PagesCase):
         self.assertEqual(call("SESSION.STATS", "shop")[1], 1801)
         self.assertEqual(page.texts("main img") + page.errors(), [])
 
+    def test_filter_keeps_an_agent_that_is_not_utf8_when_it_is_narrowed(self):
+        port, call = single_server(self)
+        prepare(call)
+        log_in(call, 1, agent=b"Bot\xff", ip=ATTACKER)
+        log_in(call, 2, agent=b"Bot\xff")
+        page = self.open(port)
+        self.log_in("admin")
+        page.click("Logins")
+        page.sees(r"Bot\xff 2 2", ".rankings")
+        page.find_element("css selector", ".rankings .card + .card tbody a").click()
+        page.sees("of 2 results")
+        page.find_element("name", "ip").send_keys(ATTACKER, Keys.ENTER)
+        page.sees("of 1 result")
+        self.end_matches(1, "Ended 1 session")
+
     def test_summary_runs_under_the_account_of_its_login(self):
         port, call = single_server(self)
         prepare(call)

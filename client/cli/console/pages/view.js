@@ -134,8 +134,10 @@ export function go(address) {
 export const form = (kind, submit, ...children) => make(kind, {
   submit(event) {
     event.preventDefault();
-    const values = [...new FormData(/** @type {HTMLFormElement} */ (event.target))];
-    submit(Object.fromEntries(values.map(([name, value]) => [name, String(value)])));
+    // FormData would replace the lone surrogates that stand for bytes which are not UTF-8.
+    /** @type {NodeListOf<HTMLInputElement | HTMLSelectElement>} */
+    const inputs = /** @type {HTMLFormElement} */ (event.target).querySelectorAll('[name]');
+    submit(Object.fromEntries([...inputs].map(({ name, value }) => [name, value])));
   },
 }, ...children);
 
