@@ -121,7 +121,7 @@ class LiveCopy {
     static_cast<void>(source_.TakeBusyUs());
     TRY_VOID(CopyChanges());
     const TimeMs rest_ms = Pacer::RestAfter(source_.TakeBusyUs());
-    if (scanned_ms_ >= began_ms) TRY_VOID(CopyLargeKeys());
+    if (scanned_ms_ >= began_ms) TRY_VOID(CopyDeferred(pacer_.Next(Now())));
     if (sweep_ || !walks_.empty() || !unwalked_.empty()) return Scan();
     if (has_all) TRY_VOID(InSync(began_ms));
     return Rest(std::clamp(rest_ms, kRoundMs, kRoundMsMax));
@@ -201,7 +201,7 @@ class LiveCopy {
     std::vector<std::string> gone;
     const auto visit = [&](size_t i, const SourceReader::Value& value) -> Result<void> {
       const std::string& key = std::span(large)[i];
-      value.exists ? pacer_.Defer(db, key, taken_ms_, Now()) : gone.push_back(key);
+      value.exists ? pacer_.Defer(db, key, taken_ms_) : gone.push_back(key);
       return {};
     };
     TRY_VOID(reader_.Fetch(db, large, /*with_payloads=*/false, visit));
@@ -211,25 +211,12 @@ class LiveCopy {
     return any_deferred;
   }
 
-  /// Copies the deferred keys whose turn has come.
-  [[nodiscard]] Result<void> CopyLargeKeys() {
-    TRY_VOID(CopyDeferred(pacer_.Overdue(Now())));
-    TRY_VOID(CopyDeferred(pacer_.Next(Now())));
-    pacer_.Charge(source_.TakeBusyUs(), Now());
-    return {};
-  }
-
-  [[nodiscard]] Result<void> CopyAllDeferred() {
-    TRY_VOID(CopyDeferred(pacer_.Overdue(INT64_MAX)));
-    pacer_.Charge(source_.TakeBusyUs(), Now());
-    return {};
-  }
-
-  /// Afterwards, Source::TakeBusyUs returns the cost of these keys alone.
+  /// Copies keys that wait in the pacer, and charges it their cost.
   [[nodiscard]] Result<void> CopyDeferred(const Pacer::KeysByDb& deferred) {
     static_cast<void>(source_.TakeBusyUs());
     for (auto [db, keys] : deferred) TRY_VOID(CopyAll(db, keys));
     pacer_.Release(deferred);
+    pacer_.Charge(source_.TakeBusyUs(), Now());
     return {};
   }
 
@@ -287,7 +274,7 @@ class LiveCopy {
     const bool is_still =
         finishing_ && stage_ == Stage::kInSync && then_ms - written_ms_ >= kStillMs;
     // Both the initial copy and the cutover include everything.
-    if (taken_ms_ == 0 || is_still) TRY_VOID(CopyAllDeferred());
+    if (taken_ms_ == 0 || is_still) TRY_VOID(CopyDeferred(pacer_.All()));
     taken_ms_ = then_ms;
     arrived_ms_ = pacer_.since_ms().value_or(then_ms);
     if (std::exchange(stage_, Stage::kInSync) != Stage::kInSync) {
@@ -345,7 +332,7 @@ class LiveCopy {
       TRY_VOID(streams_.Check());
     }
     TRY_VOID(CopyChanges());
-    return CopyAllDeferred();
+    return CopyDeferred(pacer_.All());
   }
 
   /// Copies keys that differ after a scan, if writes to the source may be the reason.

@@ -7,7 +7,8 @@
 namespace cloakroom::copy_in {
 namespace {
 
-constexpr size_t kLargeValueBytes = size_t{4} << 10;
+// The DUMP of a smaller value costs the source about as much as serving the write did.
+constexpr size_t kLargeValueBytes = size_t{1} << 10;
 constexpr size_t kReleasedBytes = size_t{1} << 20;  // the values that are released together
 
 }  // namespace
@@ -23,12 +24,11 @@ bool Pacer::IsLarge(uint32_t db, std::string_view key) const {
   return sizes_.contains(HashBytes(key, db));
 }
 
-void Pacer::Defer(uint32_t db, std::string_view key, TimeMs since_ms, TimeMs now_ms) {
+void Pacer::Defer(uint32_t db, std::string_view key, TimeMs since_ms) {
   const auto [place, is_new] = places_.try_emplace(Key(db, key));
   if (!is_new) return;
   const size_t bytes = sizes_[HashBytes(key, db)];
-  const TimeMs overdue_ms = now_ms + static_cast<TimeMs>(bytes);  // a millisecond for each byte
-  place->second = waiting_.insert(waiting_.end(), {place->first, bytes, since_ms, overdue_ms});
+  place->second = waiting_.insert(waiting_.end(), {place->first, bytes, since_ms});
 }
 
 void Pacer::Charge(int64_t busy_us, TimeMs now_ms) {
@@ -36,20 +36,16 @@ void Pacer::Charge(int64_t busy_us, TimeMs now_ms) {
 }
 
 Pacer::KeysByDb Pacer::Next(TimeMs now_ms) const {
+  return now_ms < pause_end_ms_ ? KeysByDb() : Oldest(kReleasedBytes);
+}
+
+Pacer::KeysByDb Pacer::Oldest(size_t size_bytes) const {
   KeysByDb keys;
-  if (now_ms < pause_end_ms_) return keys;
   size_t bytes = 0;
-  for (auto each = waiting_.begin(); each != waiting_.end() && bytes < kReleasedBytes; ++each) {
+  for (auto each = waiting_.begin(); each != waiting_.end() && bytes < size_bytes; ++each) {
     keys[each->key.first].push_back(each->key.second);
     bytes += each->size_bytes;
   }
-  return keys;
-}
-
-Pacer::KeysByDb Pacer::Overdue(TimeMs now_ms) const {
-  KeysByDb keys;
-  for (const Waiting& each : waiting_)
-    if (each.overdue_ms <= now_ms) keys[each.key.first].push_back(each.key.second);
   return keys;
 }
 

@@ -17,8 +17,7 @@ namespace cloakroom::copy_in {
 
 /// Decides when a changed key with a large value is copied again. The source serves nobody during a
 /// DUMP, and a tiny change would otherwise cost a whole one. Such keys wait in the order of their
-/// first changes, and are released so that reading them takes 2% of the time. A key of N kB waits
-/// at most N seconds, so that medium values are not held up by huge ones or by their own number.
+/// first changes, and are released so that reading all of them together takes 2% of the time.
 class Pacer {
  public:
   using KeysByDb = std::map<uint32_t, std::vector<std::string>>;
@@ -31,7 +30,7 @@ class Pacer {
   [[nodiscard]] bool IsLarge(uint32_t db, std::string_view key) const;
 
   /// Makes a large key wait, unless it already does. The target has its writes before `since_ms`.
-  void Defer(uint32_t db, std::string_view key, TimeMs since_ms, TimeMs now_ms);
+  void Defer(uint32_t db, std::string_view key, TimeMs since_ms);
   /// Starts the pause after a read that has kept the source busy for `busy_us`.
   void Charge(int64_t busy_us, TimeMs now_ms);
 
@@ -39,8 +38,8 @@ class Pacer {
 
   /// The keys whose turn has come. Empty during a pause.
   [[nodiscard]] KeysByDb Next(TimeMs now_ms) const;
-  /// The keys that may wait no longer than until `now_ms`. O(waiting keys).
-  [[nodiscard]] KeysByDb Overdue(TimeMs now_ms) const;
+  /// All waiting keys, also during a pause.
+  [[nodiscard]] KeysByDb All() const { return Oldest(SIZE_MAX); }
 
   /// Ends the wait of keys that were copied.
   void Release(const KeysByDb& keys);
@@ -53,8 +52,10 @@ class Pacer {
     Key key;
     size_t size_bytes;
     TimeMs since_ms;
-    TimeMs overdue_ms;
   };
+
+  /// The keys that have waited longest, until their values add up to `size_bytes`.
+  [[nodiscard]] KeysByDb Oldest(size_t size_bytes) const;
 
   std::unordered_map<uint64_t, size_t> sizes_;  // of the large values, by the hash of their key
   std::list<Waiting> waiting_;                  // the oldest first

@@ -68,6 +68,10 @@ class PaceTest(unittest.TestCase):
         self.assert_paced([f"list:{number}" for number in range(100)], 1500)
 
     @slow
+    def test_thousands_of_values_of_a_few_kilobytes_share_that_time(self) -> None:
+        self.assert_paced([f"list:{number}" for number in range(4000)], 150)
+
+    @slow
     def test_large_value_arrives_without_a_cutover_and_its_deletion_too(self) -> None:
         copy = self.start(["list"], 10_000)
         self.write(copy, ["list"])
