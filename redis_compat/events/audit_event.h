@@ -15,6 +15,7 @@ namespace cloakroom {
   X(kImpersonation, "impersonation") \
   X(kLoginRefused, "login_refused")  \
   X(kEnd, "end")                     \
+  X(kExplain, "explain")             \
   X(kReuse, "reuse")                 \
   X(kUpdate, "update")               \
   X(kBlock, "block")                 \

@@ -244,15 +244,13 @@ void AuditLog::RecordLogin(const LoginEvent& event) {
   Append(line);
 }
 
-void AuditLog::RecordUpdate(std::string_view ns, std::string_view user,
-                            const SessionHandle& handle) {
+void AuditLog::RecordChange(Line line, const SessionHandle& handle) {
   if (!is_open()) return;
-  Append({.event = AuditEvent::kUpdate,
-          .ns = ns,
-          .user = user,
-          .handle = HandleText(handle),
-          .account = actor_.account,
-          .client = actor_.client});
+  const std::string text = HandleText(handle);
+  line.handle = text;
+  line.account = actor_.account;
+  line.client = actor_.client;
+  Append(line);
 }
 
 void AuditLog::Append(const Line& line) {

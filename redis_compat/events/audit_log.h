@@ -87,8 +87,9 @@ class AuditLog {
   void RecordRollback(const std::vector<std::string>& options);
 
   void RecordLogin(const LoginEvent& event);
-  /// Records that the running command has changed a session without its token.
-  void RecordUpdate(std::string_view ns, std::string_view user, const SessionHandle& handle);
+  /// Records that the running command has changed a session without its token, or its history
+  /// record. `line` needs no handle, account and client.
+  void RecordChange(Line line, const SessionHandle& handle);
 
  private:
   struct RunningCommand {

@@ -53,7 +53,7 @@ Result<void> FinishSlice(CommandContext& ctx) {
 
 void OnSliceCommitted(CommandContext& ctx, Args args) {
   for (const SessionHandle& handle : ProgressOfUpdate(ctx).handles)
-    ctx.services.audit().RecordUpdate(args[1], args[2], handle);
+    ctx.services.audit().RecordChange({AuditEvent::kUpdate, args[1], args[2]}, handle);
   static_cast<void>(FinishSlice(ctx));
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "redis_compat/dispatch/services.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
@@ -89,6 +90,9 @@ Result<void> SessionExplain(CommandContext& ctx, Args args, Reply& reply) {
   const std::string by = Revoker{.account = {}, .detail = args[2]}.Encode();
   record.by = by;
   Add(ctx.batch, record);
+  ctx.services.audit().RecordChange(
+      {.event = AuditEvent::kExplain, .ns = record.ns, .user = record.user, .detail = args[2]},
+      record.handle);
   return reply.Integer(1);
 }
 

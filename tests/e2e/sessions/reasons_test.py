@@ -70,7 +70,7 @@ class Reasons(InFolder):
         self.assertEqual(client.call("SESSION.REVOKE", "web", "ana", "ALL", "REASON", "x" * 200), 1)
 
     def test_only_an_unexplained_logout_can_be_explained(self) -> None:
-        client = self.start()
+        client = self.start("--audit-log", "audit.log")
         client.call("SESSION.POLICY", "web", "SET", "history", "1d")
         client.call("ACL", "SETUSER", "other", "on", "nopass", "+@all", "ns:blog")
         for user, its_id in (("ana", "7"), ("bob", "an-id-of-at-least-22-characters")):
@@ -87,6 +87,8 @@ class Reasons(InFolder):
         token = client.call("SESSION.CREATE", "web", "eve")[1]
         client.call("SESSION.REVOKE", "web", "eve", "ALL")
         self.assertEqual(client.call("SESSION.EXPLAIN", token, "renewed"), 0)
+        self.assertEqual([(line["user"], line["detail"]) for line in lines_of(client, self.folder)
+                          if line["event"] == "explain"], [("ana", "renewed"), ("bob", "renewed")])
         client = self.restart()
         self.assertEqual(endings(client, "ana"), [(b"logout", b"", b"renewed")])
 
