@@ -18,7 +18,7 @@ from ._format import PRIVATE
 from ._history import with_reason
 from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES
 from ._replies import VALID_UNTIL, Stored, joined, named, stored, text
-from ._send import Command, FirstAttemptOnly, may_have_run, send
+from ._send import Command, FirstAttemptOnly, send
 from ._tokens import SERVER_TOKENS, TokenForm
 from ._wire import Arg, Plan
 
@@ -141,18 +141,18 @@ class Store:
         return named(reply)
 
     def _create_in_known_slot(self, *args: Arg) -> Plan[dict[str, Any] | None]:
-        """Returns None if no slot is known, or if its shard is down."""
+        """Returns None if no slot is known, or if its shard may be down. A command for such a shard
+        waits for seconds, so a request holds the slot until its reply, and no other waits too."""
         slot_of, until = self._anonymous_slot
         if monotonic() >= until:
             return None
+        self._anonymous_slot = "", 0.0
         token = self.tokens.random(slot_of)
         try:
             reply = yield from send("SESSION.PUT", self.namespace, token, "", "NX", *args)
-        except CLIENT_ERRORS as error:
-            self._anonymous_slot = "", 0.0
-            if may_have_run(error):
-                raise
+        except CLIENT_ERRORS:
             return None
+        self._anonymous_slot = slot_of, until
         return named(reply or ()) | {"token": token.encode()}
 
     def without_reuse(self, option: str, command: str, token: str, *args: Arg,

@@ -21,6 +21,7 @@ from redis.crc import key_slot
 from cloakroom import Blocked, _clock
 from cloakroom._replies import named
 from cloakroom.django import SessionStore, cloakroom
+from cloakroom.django._settings import configured
 
 LOGIN_MARKER = "PUT", "DESTROY"
 
@@ -129,12 +130,22 @@ class DjangoFootprintTest(DjangoCase):
     def test_server_chooses_a_slot_again_after_a_minute_or_when_its_shard_is_down(self) -> None:
         first = saved(cart=1).session_key
         self.assertEqual(key_slot(saved(cart=2).session_key.encode()), key_slot(first.encode()))
-        down = b"-CLUSTERDOWN The shard has no primary\r\n"
-        for trouble in (mock.patch("cloakroom._store.monotonic", lambda: _clock.monotonic() + 61),
-                        self.tap.calling(lambda name: down if name == b"SESSION.PUT" else None)):
+
+        def failing(reply: bytes) -> Any:
+            return self.tap.calling(lambda name: reply if name == b"SESSION.PUT" else None)
+
+        for trouble in (failing(b"-CLUSTERDOWN The shard has no primary\r\n"),
+                        failing(b"-UNCERTAIN The primary has not answered\r\n"),
+                        mock.patch("cloakroom._store.monotonic", lambda: _clock.monotonic() + 61)):
             with trouble, commands(self) as sent:
                 key = saved(cart=3).session_key
             self.assertEqual((sent[-2:], stored(key)), (["ANON", "ROTATE"], {"cart": 3}))
+
+    def test_second_visitor_does_not_wait_for_the_shard_that_the_first_waits_for(self) -> None:
+        saved(cart=1)
+        store = configured()[1]
+        first, second = store.create_anonymous(), store.create_anonymous()
+        self.assertEqual([next(first)[0], next(second)[0]], ["SESSION.PUT", "SESSION.ANON"])
 
     def test_lost_reply_makes_the_server_choose_a_slot_again(self) -> None:
         saved(cart=1)
