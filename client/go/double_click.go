@@ -18,8 +18,10 @@ import (
 )
 
 // loginMarkerID returns the id of the marker for the request's cookie id. All packages compute the same.
+// Its hash tag keeps it in the visitor's shard, because any other may be down.
 func (s *Session) loginMarkerID() string {
-	return "~login:" + hex.EncodeToString(hashOf(s.manager.namespace+"\x00"+s.cookieID))
+	hash := hex.EncodeToString(hashOf(s.manager.namespace + "\x00" + s.cookieID))
+	return "~login:" + hash + "{" + s.cookieID + "}"
 }
 
 // markAnonymousLogin writes the login marker, if a browser has logged in with the id of an anonymous

@@ -15,7 +15,7 @@ import (
 )
 
 func markerOf(cookie *http.Cookie) string {
-	return fmt.Sprintf("~login:%x", sha256.Sum256([]byte("shop\x00"+cookie.Value)))
+	return fmt.Sprintf("~login:%x{%s}", sha256.Sum256([]byte("shop\x00"+cookie.Value)), cookie.Value)
 }
 
 func (s site) hasMarker(cookie *http.Cookie) bool {

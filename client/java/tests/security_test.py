@@ -33,6 +33,7 @@ class Security(ShopCase):
             poll.own_headers = {"Accept": "application/json"}
             socket.own_headers = {"Upgrade": "websocket"}
             marker = hashlib.sha256(f"{NAMESPACE}\0{id_of(browser)}".encode()).hexdigest()
+            marker += "{" + id_of(browser) + "}"
             sign_in(browser, self.name)
             intruder = with_id(app, "~login:" + marker)
             intruder.get("/logout")

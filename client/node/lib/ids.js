@@ -66,11 +66,13 @@ const placeholderId = (id) => `stand-in:${createHash('sha256').update(id).digest
 
 /**
  * The id of the login marker for a cookie id: see core/login-marker.js. All packages compute it
- * alike.
+ * alike. Its hash tag keeps it in the visitor's shard, because any other may be down.
  * @param {string} namespace @param {string} id
  */
-const loginMarkerId = (namespace, id) => (
-  LOGIN_MARKER_PREFIX + createHash('sha256').update(`${namespace}\0${id}`).digest('hex'));
+const loginMarkerId = (namespace, id) => {
+  const hash = createHash('sha256').update(`${namespace}\0${id}`).digest('hex');
+  return `${LOGIN_MARKER_PREFIX}${hash}{${id}}`;
+};
 
 /**
  * Whether this module generated the id, in which case connect-redis cannot have a key for it.

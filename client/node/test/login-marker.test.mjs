@@ -12,7 +12,8 @@ const PAGE = { accept: 'text/html' };
 const ANA = { passport: { user: 'ana' } };
 const token = put({ csrf: 'token' });
 const save = (req) => call(req.session, 'save');
-const markerOf = (id) => `~login:${createHash('sha256').update(`shop\0${id}`).digest('hex')}`;
+const markerOf = (id) => (
+  `~login:${createHash('sha256').update(`shop\0${id}`).digest('hex')}{${id}}`);
 
 /** Returns functions that make requests to the core, with the given headers or none. */
 async function core(t) {

@@ -37,8 +37,9 @@ def is_background_request(header: FindHeader) -> bool:
 
 
 def _id(namespace: str, cookie_id: str) -> str:
+    """The hash tag keeps the marker in the visitor's shard, because any other may be down."""
     name = f"{namespace}\0{cookie_id}".encode("utf-8", "surrogateescape")
-    return f"~login:{hashlib.sha256(name).hexdigest()}"
+    return f"~login:{hashlib.sha256(name).hexdigest()}{{{cookie_id}}}"
 
 
 def add(store: Store, cookie_id: str) -> Plan[None]:

@@ -15,6 +15,7 @@ from django.middleware.csrf import get_token
 from django.test import Client, override_settings
 from django_site import ANA, DjangoCase
 from flask_site import FlaskCase, User
+from redis.crc import key_slot
 
 from cloakroom import NoSession, Sessions
 from cloakroom.django import cloakroom
@@ -31,7 +32,7 @@ class CoreTest(StoreCase, unittest.TestCase):
         visitor.data["cart"] = 3
         self.old = visitor.commit().value
         name = f"{self._testMethodName}\0{self.old}".encode()
-        self.marker = f"~login:{hashlib.sha256(name).hexdigest()}"
+        self.marker = f"~login:{hashlib.sha256(name).hexdigest()}{{{self.old}}}"
 
     def open(self, cookie, header=PAGE.get):
         return in_another_request(
@@ -60,6 +61,11 @@ class CoreTest(StoreCase, unittest.TestCase):
         owner.logout()
         owner.login("ana")
         self.assertTrue(self.starts_session(self.open(self.old)))
+
+    def test_marker_is_in_the_visitors_slot_so_that_no_login_waits_for_another_shard(self):
+        self.open(self.old).login("ana")
+        self.assertTrue(self.has_marker())
+        self.assertEqual(key_slot(self.marker.encode()), key_slot(self.old.encode()))
 
     def test_visitors_renewal_leaves_no_marker(self):
         self.open(self.old).renew()

@@ -62,7 +62,7 @@ module DuplicateLoginCases
 
   def test_login_succeeds_without_its_marker
     old = fill_cart
-    marker = "~login:#{Digest::SHA256.hexdigest("#{@client.namespace}\0#{old}")}"
+    marker = "~login:#{Digest::SHA256.hexdigest("#{@client.namespace}\0#{old}")}{#{old}}"
     refusing(marker => "QUOTA full") { log_in }
     visit(old) { |session| session[:csrf] = 1 }
     assert_equal [nil, 1], [@sent, handles.size]

@@ -62,7 +62,7 @@ def cookie_note(seconds: int) -> dict[str, str]:
 
 
 def login_marker(token: str) -> str:
-    return "~login:" + hashlib.sha256(f"{NS}\0{token}".encode()).hexdigest()
+    return "~login:" + hashlib.sha256(f"{NS}\0{token}".encode()).hexdigest() + "{" + token + "}"
 
 
 def is_background_request(headers: email.message.Message) -> bool:

@@ -94,8 +94,9 @@ final class LoginMarker
         return $headers;
     }
 
+    /** The hash tag keeps the marker in the visitor's shard, because any other may be down. */
     private function id(): string
     {
-        return self::PREFIX . hash('sha256', "{$this->site->namespace}\0$this->cookieId");
+        return self::PREFIX . hash('sha256', "{$this->site->namespace}\0$this->cookieId") . '{' . $this->cookieId . '}';
     }
 }

@@ -301,7 +301,7 @@ final class Remembered
 
     private function replacementMarker(#[\SensitiveParameter] string $secret): LoginMarker
     {
-        return new LoginMarker($this->site, "secret $secret");
+        return new LoginMarker($this->site, hash('sha256', "secret $secret"));
     }
 
     private function tabId(#[\SensitiveParameter] string $fingerprint, string $user, int $period): string

@@ -35,8 +35,11 @@ module Cloakroom
 
       private
 
-      # All packages use this id.
-      def id = "~login:#{Digest::SHA256.hexdigest("#{@client.namespace.to_s.b}\0#{@cookie_id.b}")}"
+      # All packages use this id. Its hash tag keeps it in the visitor's shard, because any other may be down.
+      def id
+        hash = Digest::SHA256.hexdigest("#{@client.namespace.to_s.b}\0#{@cookie_id.b}")
+        "~login:#{hash}{#{@cookie_id}}"
+      end
     end
   end
 end

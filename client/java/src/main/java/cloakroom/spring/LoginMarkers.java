@@ -68,9 +68,10 @@ record LoginMarkers(Commands commands) {
         || response.getContentType() == null;
   }
 
+  /** The hash tag keeps the marker in the visitor's shard, because any other may be down. */
   private String idOf(String cookieId) {
     byte[] hash = Records.sha256(commands.namespace() + "\0" + cookieId);
-    return "~login:" + HexFormat.of().formatHex(hash);
+    return "~login:" + HexFormat.of().formatHex(hash) + "{" + cookieId + "}";
   }
 
   /**
