@@ -60,7 +60,7 @@ std::string FirstLabel(const ReplyTree& sessions) {
 
 std::string LabelOfUser(Conversation& server, const std::string& ns, const std::string& id) {
   const ReplyTree page = server.Ask({"SESSION.LIST", ns, id}).value_or(ReplyTree());
-  const std::string label = page.elements.empty() ? "" : FirstLabel(page.elements.back());
+  std::string label = page.elements.empty() ? "" : FirstLabel(page.elements.back());
   if (!label.empty()) return label;
   return FirstLabel(server.Ask({"SESSION.ENDED", ns, id}).value_or(ReplyTree()));
 }
