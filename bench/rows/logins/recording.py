@@ -8,6 +8,7 @@ import statistics
 import sys
 import tempfile
 import threading
+import time
 import typing
 import urllib.parse
 from collections.abc import Iterator
@@ -30,12 +31,13 @@ class Visit(typing.NamedTuple):
     pages: dict[str, list[Exchange]]
 
     def until_logged_in(self) -> list[Exchange]:
-        """The login form, the login, and two pages that only read."""
-        return [each for page in ("form", "login", "first", "read") for each in self.pages[page]]
+        """The login form, the login, and two pages that only read. Leaves out Redis's reads."""
+        return [each for page in ("form", "login", "first", "read") for each in self.pages[page]
+                if each.words[0].upper() not in (b"GET", b"HGETALL", b"EXISTS", b"PUBLISH")]
 
-    def outline(self) -> tuple[int, ...]:
-        """The length of each command. A timestamp that changes during a visit can add a field."""
-        return tuple(len(each.words) for page in self.pages.values() for each in page)
+    def outline(self) -> tuple[tuple[bytes, int], ...]:
+        """Each command's name and length. A timestamp that changes during a visit can add a field."""
+        return tuple((each.words[0], len(each.words)) for each in self.until_logged_in())
 
 
 class Browser:
@@ -66,7 +68,9 @@ class Browser:
 
         def record(page: str, path: str, **form: str) -> typing.Any:
             with self.app.tap.recording() as visit.pages[page]:
-                return self.open(path, **form)
+                answer = self.open(path, **form)
+                time.sleep(0.1)  # Spring's listeners send commands after the response.
+                return answer
 
         has_form = self.app.about.get("remembers")
         shown = record("form", "/form" if has_form else "/view")

@@ -82,7 +82,6 @@ def bytes_per_login(peer: Peer, visits: list[recording.Visit], count: int,
 def measure(context: Context, peer: Peer) -> dict[str, float]:
     found: dict[str, float] = {}
     for name, (folder, usual) in SITES.items():
-        context.say(f"{name} on {peer.name}")
         mode = "cloakroom" if peer.is_cloakroom else usual
         remembers = peer.is_cloakroom and name in REMEMBERING
         with start(peer) as server:
@@ -94,6 +93,7 @@ def measure(context: Context, peer: Peer) -> dict[str, float]:
             found[f"{name} {page} trips"] = sum(not each.is_pipelined for each in sent)
         for state, size in bytes_per_login(peer, visits, context.count(LOGINS)).items():
             found[f"{name} {state}"] = size
+            context.say(f"{name} on {peer.name}, {state}: {size:.0f} B")
         if remembers:
             found[f"{name} timed out"] = bytes_per_login(
                 peer, remembered, context.count(REMEMBERED), True)["idle"]

@@ -120,10 +120,10 @@ class Batch:
     def play(self, server: Connection) -> None:
         for number, step in enumerate(self.template.steps):
             server.send_bytes(self._commands(step) + encode(("ECHO", "end of batch")))
-            replies = bytearray()
+            replies = bytearray(b"\r\n")
             while not replies.endswith(END):
                 replies += server.socket.recv(1 << 20) or b"\r\n-EOF" + END
-            if error := re.search(rb"(?:\A|\r\n)-[A-Z]+ [^\r]*\r\n", replies):
+            if error := re.search(rb"\r\n-[A-Z]+ [^\r]*\r\n", replies):
                 raise RuntimeError(f"{step[0][0]!r} has failed: {error[0]!r}")
             self._bind(number, replies)
 
