@@ -12,7 +12,7 @@ empty directory, from top to bottom.
 A cloakroom-server on port 6379 is there, unless the page starts one first. In what is printed,
 `...` stands for anything within a line, and a line `...` for any lines. Tokens, handles and unix
 times in milliseconds match others of their kind; in a later command each stands for the one that
-was received in its place."""
+was received in its place. A date with a time in UTC matches any other."""
 
 import codecs
 import contextlib
@@ -42,6 +42,7 @@ WORD = "[A-Za-z0-9_-]"
 TOKEN = WORD + "{35}"
 HANDLE = WORD + "{16}"
 TIME = r"\d{13}"
+DATE = r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC"
 # Random characters have both cases; that tells a handle from a word of the same length.
 VARIES = re.compile(rf"(?<!{WORD})(?={WORD}*[A-Z])(?={WORD}*[a-z])(?:{TOKEN}|{HANDLE})(?!{WORD})"
                     rf"|(?<!\w){TIME}(?!\w)")
@@ -110,7 +111,7 @@ class Received:
                 pattern += r"(?:.*\n)*?"
                 continue
             end = 0
-            for found in re.finditer(rf"{VARIES.pattern}|\.\.\.", line):
+            for found in re.finditer(rf"{VARIES.pattern}|{DATE}|\.\.\.", line):
                 pattern += re.escape(line[end:found.start()]) + self.part(found[0], names)
                 end = found.end()
             pattern += re.escape(line[end:]) + r"\n"
@@ -119,6 +120,8 @@ class Received:
     def part(self, text: str, names: list[str]) -> str:
         if text == "...":
             return ".*"
+        if re.fullmatch(DATE, text):
+            return DATE
         if re.fullmatch(TIME, text):  # two that are equal on the page need not be so again
             names.append(text)
             return f"({TIME})"
