@@ -246,6 +246,12 @@ class DevTest(unittest.TestCase):
         for fields in ("ID=ubuntu VERSION_ID=24.04 UBUNTU_CODENAME=noble", "ID=debian", ""):
             self.assertIn("g++", on(fields, "build").packages)
 
+    def test_demo_builds_the_programs_unless_a_folder_of_them_is_given(self):
+        demo = {"client/examples/shop/demo.py": "import os; print(os.getenv('CLOAKROOM_BUILD'))"}
+        self.assertEqual(Run("demo", **demo).targets, {"cloakroom-server", "cloakroom-cli"})
+        given = Run("demo", environment={"CLOAKROOM_BUILD": "elsewhere"}, **demo)
+        self.assertEqual((given.targets, given.lines[-1]), (set(), "elsewhere"))
+
     def test_ci_runs_a_framework_of_each_language_on_one_build_with_dchecks(self):
         steps = dict(re.findall(r'(?m)^(?:step|aside) "(\w+)" \./dev ([\w :-]*\w)',
                                 (ROOT / ".ci/run").read_text()))
