@@ -33,7 +33,7 @@ def plain(value: Any) -> Any:
         return [plain(each) for each in value]
     if isinstance(value, dict):
         return {plain(name): plain(each) for name, each in value.items()
-                if name not in (b"reauth", b"at")}
+                if name not in (b"reauth", b"at", b"reused")}
     return value
 
 
