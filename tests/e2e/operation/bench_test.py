@@ -617,6 +617,17 @@ class Orchestrator(unittest.TestCase):
                 for peer in ("cloakroom", "redis"):
                     self.assertGreater(min(measured[peer]["read"] + measured[peer]["write"]), 0)
 
+    def test_real_logins_are_recorded_and_played_with_both_stores(self):
+        rows = bench.login_rows
+        context = Context(bench.all_peers(None, []), 1, 0.005, quiet=True)
+        with unittest.mock.patch.object(rows, "SITES", {"Express": rows.SITES["Express"]}):
+            measured, _ = bench.measure(rows.ROWS[0], context)
+            text = rows.table(measured)
+        self.assertRegex(text, r"\| Express( \| [1-9] in [1-9] / [1-9] in [1-9]){4} \|")
+        for page in ("read", "write"):
+            trips = f"Express {page} trips"
+            self.assertLessEqual(measured["cloakroom"][trips], measured["redis"][trips])
+
     def test_an_import_is_measured_without_postgresql_too(self):
         context = Context([peers.Peer(peers.OURS, servers.BUILD / "cloakroom-server")], 1, 0.0001)
         with unittest.mock.patch.object(postgres, "programs", lambda: None), \
