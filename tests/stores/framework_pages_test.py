@@ -92,6 +92,15 @@ def blocks(text, language=r"\w+"):
     return re.findall(rf"```{language}\n(.*?)```", text, re.DOTALL)
 
 
+def git_install(*names):
+    """The shell code with which these pages install from a git URL. They must agree on it."""
+    found = {tuple(re.findall(r"`([^`\n]*\$REPOSITORY[^`\n]*)`",
+                              (PAGES / f"{name}.md").read_text("utf-8"))) for name in names}
+    assert len(found) == 1, f"the pages differ: {found}"
+    code, = found.pop()
+    return code
+
+
 def attributes(tag):
     return {name: html.unescape(value)
             for name, _, value in re.findall(r"""(\w+)=(["'])(.*?)\2""", tag)}
@@ -99,6 +108,7 @@ def attributes(tag):
 
 class PageCase(unittest.TestCase):
     prelude = ""  # Shell code that runs before a page's commands, and replaces its installers.
+    headers = ()  # Options of curl that add headers to each visit.
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "shop")
@@ -119,7 +129,7 @@ class PageCase(unittest.TestCase):
     def write_files(self, text, mode="w"):
         """A block is a file if it begins with a comment naming one."""
         for block in blocks(text):
-            if name := re.match(r"(?:<\?php )?[^\w\s]+ ([\w/.]+\.\w+)\W*\n", block):
+            if name := re.match(r"(?:<\?php )?[^\w\s]+ ([\w/.+]+\.\w+)\W*\n", block):
                 self.write(name[1], block, mode)
 
     def follow(self, text, mode="w"):
@@ -176,10 +186,10 @@ class PageCase(unittest.TestCase):
     def visit(self, device, path, *options):
         return self.execute_in_project(
             "curl", "-sSL", "--fail-with-body", "-A", f"agent-{device}", "-b", device, "-c", device,
-            "-H", "Accept: text/html,*/*;q=0.8", *options,
+            "-H", "Accept: text/html,*/*;q=0.8", *self.headers, *options,
             urljoin(f"http://127.0.0.1:{self.port}", path))
 
-    def submit(self, device, label, **values):
+    def submit(self, device, label, *options, **values):
         """Submits the form of the home page that has this button or field."""
         page, url = self.visit(device, "/", "-w", " %{url_effective}").rsplit(" ", 1)
         form, = (each for each in re.findall(r"(?s)<form.*?</form>", page)
@@ -188,15 +198,18 @@ class PageCase(unittest.TestCase):
         option = "--form-string" if "multipart/form-data" in form else "--data-urlencode"
         fields = [f"{each['name']}={values.get(each['name'], each.get('value', ''))}"
                   for each in inputs if "name" in each]
-        self.visit(device, head["action"] or url,
-                   *(word for field in fields for word in (option, field)))
+        body = [word for field in fields for word in (option, field)] or ["--data", ""]
+        return self.visit(device, head["action"] or url, *body, *options,
+                          "-H", f"Origin: http://127.0.0.1:{self.port}")
 
     def check_in_browsers(self, credentials=ANA, devices="/"):
         def lists():
             return [set(re.findall("agent-(phone|laptop)", self.visit(device, devices)))
                     for device in ("phone", "laptop")]
 
-        self.submit("phone", "password", **credentials | {"password": "wrong"})
+        refused = self.submit("phone", "password", "--no-fail-with-body", "-w", " %{http_code}",
+                              **credentials | {"password": "wrong"})
+        self.assertRegex(refused, " (200|401)$")
         self.assertEqual(lists(), [set(), set()])
         self.submit("phone", "password", **credentials)
         self.check_lifetimes("phone")
@@ -243,6 +256,33 @@ class Node(NodeCase):
 
     def test_hono_example_logs_in_lists_devices_and_logs_out(self):
         self.check(section("hono.md"))
+
+    def check_sveltekit(self, text, settings=""):
+        """Installs npm's current SvelteKit, as the page does. Returns the page after a login."""
+        if "CLOAKROOM_NEWEST" not in os.environ:
+            self.skipTest("SvelteKit needs the Node.js of ./dev stores-test newest")
+        self.execute_in_project("npm", "pack", "--offline", "--pack-destination", "..",
+                                CLIENT / "node")
+        self.prelude = f"""export PACKAGES=$PWD/.. {settings}
+            export npm_config_{{audit,fund,update_notifier}}=false npm_config_ignore_scripts=true"""
+        self.follow(text)
+        self.check_in_browsers()
+        page = self.submit("phone", "password", **ANA)
+        self.assertIn("Hello, ana", page)
+        return page
+
+    def test_sveltekit_example_works_in_the_development_server(self):
+        self.assertIn("agent-phone at 127.0.0.1", self.check_sveltekit(section("sveltekit.md")))
+
+    def test_sveltekit_example_builds_with_a_prerendered_page_and_works_behind_a_proxy(self):
+        self.write("src/routes/about/+page.js", "export const prerender = true;")
+        self.write("src/routes/about/+page.svelte", "About")
+        text, production = section("sveltekit.md"), section("sveltekit.md", "Production")
+        text = text.replace(blocks(text, "sh")[1], blocks(production, "sh")[0])
+        setting, = re.findall("`(ADDRESS_HEADER=.*?)`", production)
+        self.headers = ("-H", "X-Forwarded-For: 192.0.2.7")
+        self.assertIn("agent-phone at 192.0.2.7", self.check_sveltekit(text, setting))
+        self.assertTrue((self.folder / "build/prerendered/about.html").exists())
 
     def test_each_example_that_sets_up_a_store_names_a_lifetime(self):
         pages = [servers.ROOT / "README.md", *PAGES.parent.rglob("*.md"),
@@ -380,6 +420,13 @@ class Spring(PageCase, Projects):
         self.follow(re.sub(r"// (\w+\.java)", r"// src/main/java/a/\1\npackage a;", text), "a")
         self.check_in_browsers(devices="/devices")
         self.check_impersonation_label_and_passive_route()
+
+    def test_maven_installs_the_jar_from_a_clone(self):
+        options = f"{' '.join(QUICK)} -Dmaven.repo.local={self.home}/repository"
+        output = self.execute_in_project(
+            "env", f"REPOSITORY={servers.ROOT.as_uri()}", f"MAVEN_OPTS={options}",
+            "sh", "-ec", git_install("spring"))
+        self.assertRegex(output, r"Installing \S+ to \S+/cloakroom-spring-session-[\d.]+\.jar")
 
     def check_impersonation_label_and_passive_route(self):
         def device():

@@ -13,9 +13,11 @@ import zipfile
 
 import servers
 from apps import HERE, NAMESPACE, QUICK_JVM, App, Browser
+from framework_pages_test import git_install
 from released import checkout
 
 GIT_URL = servers.ROOT.as_uri()
+NODE_PAGES = ("express", "fastify", "hono", "next", "sveltekit", "fetch", "better-auth")
 
 
 class Install(unittest.TestCase):
@@ -37,6 +39,10 @@ class Install(unittest.TestCase):
                               env=os.environ | variables, capture_output=True)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout.strip()
+
+    def check_readme(self, language: str, command: str) -> None:
+        readme = (servers.ROOT / "client" / language / "README.md").read_text("utf-8")
+        self.assertIn(f"`{command}`", readme)
 
     def log_in(self, *names: str, **variables: str) -> None:
         for name in names:
@@ -68,8 +74,8 @@ class Install(unittest.TestCase):
         self.log_in("express", "fastify", "hono", NODE_PATH=others)
 
     def test_npm_installs_the_package_from_a_git_url(self) -> None:
-        readme = (servers.ROOT / "client/node/README.md").read_text("utf-8")
-        url, = re.findall(r'`npm install "(git\+.*?)"`', readme)
+        url = git_install(*NODE_PAGES)
+        self.check_readme("node", f"npm install {url}")
         # npm clones the repository for each step, so use one without history.
         origin = self.project / "origin"
         shutil.copytree(servers.ROOT / "client/node", origin / "client/node",
@@ -79,9 +85,9 @@ class Install(unittest.TestCase):
             self.execute("git", "-C", origin, "-c", "user.name=Test",
                          "-c", "user.email=a@b.example", *words)
         (self.project / "package.json").write_text("{}")
-        for command in (["install", url.replace("$PWD", str(origin))], ["ci"]):
-            self.execute("npm", *command, "--offline", "--no-audit",
-                         "--cache", self.project / command[0])
+        for cache, command in enumerate((f"install {url}", "ci")):
+            self.execute("sh", "-ec", f"npm {command} --offline --no-audit --cache cache{cache}",
+                         REPOSITORY=origin.as_uri())
         outer, inner = (json.loads((origin / folder / "package.json").read_text("utf-8"))
                         for folder in (".", "client/node"))
         for key in ("name", "version", "engines", "peerDependencies", "peerDependenciesMeta"):
@@ -124,14 +130,24 @@ class Install(unittest.TestCase):
         shallow = self.execute("git", "-C", servers.ROOT, "rev-parse", "--is-shallow-repository")
         if shallow == "true":
             self.skipTest("pip's partial clone of a shallow one makes git 2.39 fork without end")
-        self.with_pip(f"git+{GIT_URL}#subdirectory=client/python")
+        url = git_install("django", "flask", "fastapi")
+        self.check_readme("python", f"pip install {url}")
+        self.with_pip(self.execute("sh", "-ec", f"echo {url}", REPOSITORY=GIT_URL))
+
+    def composer_require(self, add_repository: str) -> None:
+        (self.project / "composer.json").write_text(
+            json.dumps({"repositories": {"packagist.org": False}}))
+        self.execute("sh", "-ec", f"{add_repository}\n"
+                     "composer require --no-interaction --no-audit cloakroom/session",
+                     COMPOSER_ALLOW_SUPERUSER="1", COMPOSER_DISABLE_NETWORK="1",
+                     COMPOSER_HOME=str(self.project / "composer"), REPOSITORY=GIT_URL)
+
+    def test_composer_installs_the_package_from_a_clone(self) -> None:
+        self.composer_require(git_install("php", "laravel", "symfony"))
+        self.log_in("php", AUTOLOAD=str(self.project / "vendor" / "autoload.php"))
 
     def test_composer_archive_installs_and_serves_a_login(self) -> None:
-        (self.project / "composer.json").write_text(json.dumps({"repositories": [
-            {"type": "artifact", "url": str(self.archives)}, {"packagist.org": False}]}))
-        self.execute("composer", "require", "--no-interaction", "--no-audit", "cloakroom/session",
-                     COMPOSER_ALLOW_SUPERUSER="1", COMPOSER_DISABLE_NETWORK="1",
-                     COMPOSER_HOME=str(self.project / "composer"))
+        self.composer_require(f"composer config repositories.cloakroom artifact '{self.archives}'")
         self.log_in("php", "laravel", "symfony",
                     AUTOLOAD=str(self.project / "vendor" / "autoload.php"))
         (self.project / "page.php").write_text("<?php echo session_module_name();")
@@ -153,8 +169,8 @@ class Install(unittest.TestCase):
     def test_bundler_installs_the_gem_from_a_git_url(self) -> None:
         gemfile = self.project / "Gemfile"
         gemfile.write_text(
-            f'gem "cloakroom-session", git: "{GIT_URL}", glob: "client/ruby/*.gemspec"\n'
-            + "".join(f'gem "{name}"\n' for name in ("connection_pool", "warden", "webrick")))
+            "".join(f'gem "{name}"\n' for name in ("connection_pool", "warden", "webrick")))
+        self.execute("sh", "-ec", git_install("rails"), REPOSITORY=GIT_URL)
         variables = {"GEM_HOME": str(self.project / "gems"), "BUNDLE_GEMFILE": str(gemfile),
                      "BUNDLE_USER_HOME": str(self.project / "bundle")}
         self.execute("bundle", "install", **variables)  # the Gemfile names no source to ask
