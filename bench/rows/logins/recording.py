@@ -36,7 +36,7 @@ class Visit(typing.NamedTuple):
                 if each.words[0].upper() not in (b"GET", b"HGETALL", b"EXISTS", b"PUBLISH")]
 
     def outline(self) -> tuple[tuple[bytes, int], ...]:
-        """Each command's name and length. A timestamp that changes during a visit can add a field."""
+        """Each command's name and length. A timestamp that changes can add a field."""
         return tuple((each.words[0], len(each.words)) for each in self.until_logged_in())
 
 
