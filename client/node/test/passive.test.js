@@ -83,6 +83,19 @@ for (const Store of [CloakroomStore, DropInStore]) {
   });
 }
 
+for (const Store of [CloakroomStore, DropInStore]) {
+  test(`${Store.name}: a page extends the session without a right to SESSION.TOUCH`, async (t) => {
+    const { after, client, send } = await site(t, { Store, user, link, middleware: { cookie } });
+    await send('ACL', 'SETUSER', 'default', '-session.touch');
+    const pass = clock(t, client);
+    const ana = await after(put({ userId: 'ana' }));
+    for (let page = 0; page < 2; page++) {
+      await pass(5);
+      assert.equal(await ana.run((req) => user(req.session)), 'ana');
+    }
+  });
+}
+
 test("CloakroomStore: the application's own get extends a session", async (t) => {
   const { after, client, send, store } = await site(t, { user, link, middleware: { cookie } });
   const ana = await after(put({ userId: 'ana' }));

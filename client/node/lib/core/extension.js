@@ -17,7 +17,8 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 function extendIfDue({ id, sessions, stored }) {
   if (stored.unextendedMs === undefined) return undefined;
   stored.unextendedMs = undefined;
-  return sessions.follow('TOUCH', id).then(() => {}, () => {});
+  // Unlike SESSION.TOUCH, a read needs no further permission, and works on a full disk.
+  return sessions.follow('GET', id, 'NODATA').then(() => {}, () => {});
 }
 
 /**
