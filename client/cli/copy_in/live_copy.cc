@@ -181,21 +181,26 @@ class LiveCopy {
     if (changes.any_deleted) SweepAgain();
     if (target_.TakeLoss() || changes.any_written) WalkAgain(source_.primaries());
     changed_ = std::move(changes.keys);
+    // Large values are deleted before any is written, so a renamed one never exists twice.
+    for (auto& [db, keys] : changed_) TRY_VOID(TakeLargeKeys(db, keys));
     for (auto& [db, keys] : changed_) {
-      TRY(const bool any_deferred, DeferLargeKeys(db, keys));
       TRY(const bool any_written, CopyAll(db, keys));
-      if (!any_written && !any_deferred) continue;
-      written_ms_ = Now();
-      if (finishing_ && stage_ == Stage::kInSync && !std::exchange(told_of_writes_, true))
-        options_.display.print("The source still gets writes. The copy ends after the last one.");
+      if (any_written) RecordWrite();
     }
     changed_.clear();
     return {};
   }
 
-  /// Moves the large values among `keys` to the pacer, and returns whether there were any. Deleted
-  /// and expired keys stay, because they need no DUMP.
-  [[nodiscard]] Result<bool> DeferLargeKeys(uint32_t db, std::vector<std::string>& keys) {
+  /// Postpones the end of the copy, because the source has had a write.
+  void RecordWrite() {
+    written_ms_ = Now();
+    if (finishing_ && stage_ == Stage::kInSync && !std::exchange(told_of_writes_, true))
+      options_.display.print("The source still gets writes. The copy ends after the last one.");
+  }
+
+  /// Removes the large values from `keys`. Those that exist wait in the pacer, and the others are
+  /// deleted at once, which needs no DUMP.
+  [[nodiscard]] Result<void> TakeLargeKeys(uint32_t db, std::vector<std::string>& keys) {
     const auto large = std::ranges::partition(
         keys, [&](const std::string& key) { return !pacer_.IsLarge(db, key); });
     std::vector<std::string> gone;
@@ -206,9 +211,10 @@ class LiveCopy {
     };
     TRY_VOID(reader_.Fetch(db, large, /*with_payloads=*/false, visit));
     const bool any_deferred = gone.size() < large.size();
+    TRY(const bool any_deleted, CopyAll(db, gone));
+    if (any_deferred || any_deleted) RecordWrite();
     keys.erase(large.begin(), large.end());
-    keys.insert(keys.end(), gone.begin(), gone.end());
-    return any_deferred;
+    return {};
   }
 
   /// Copies keys that wait in the pacer, and charges it their cost.

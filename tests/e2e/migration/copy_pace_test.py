@@ -93,6 +93,20 @@ class PaceTest(unittest.TestCase):
                 copy.finish()
                 self.assertEqual(dump(self.client), dump(self.source))
 
+    @slow
+    def test_renaming_or_moving_a_value_needs_no_room_for_two(self) -> None:
+        copy = self.start(["hash:0"], 20_000)
+        used = int(info(self.client, "memory")["used_memory_keys"])
+        self.client.call("CONFIG", "SET", "maxmemory-keys", used * 13 // 10)
+        renames = [("RENAME", f"hash:{n}", f"hash:{n + 1}") for n in range(5)]
+        for command in (*renames, ("MOVE", "hash:5", 1), ("SELECT", 1), ("MOVE", "hash:5", 0)):
+            self.source.call(*command)
+            if command[0] == "SELECT":
+                self.client.call(*command)
+            self.write(copy, [])
+        copy.finish()
+        self.assertEqual(dump(self.client), dump(self.source))
+
 
 if __name__ == "__main__":
     unittest.main()
