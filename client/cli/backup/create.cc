@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <utility>
 
 #include "client/cli/backup/staging_folder.h"
 #include "client/cli/connection/calls.h"
@@ -129,14 +130,20 @@ Result<uint64_t> CheckSnapshot(Disk& disk, const std::string& path) {
   }
 }
 
+Result<void> WriteManifest(Disk& disk, const std::string& path, const std::string& text) {
+  TRY(DiskFilePtr file, disk.OpenNow(path, Disk::Mode::kCreate));
+  TRY_VOID(file->WriteNow(0, text));
+  return file->SyncNow();
+}
+
 Result<Backup> FetchBackup(Link& link, const std::string& directory, TimeMs show_each_ms,
                            ShowProgress show) {
   UvLoop loop;
   UvDisk disk(loop);
   StagingFolder folder(disk);
   TRY_VOID(folder.Create(directory));
-  TRY(DiskFilePtr manifest_file,
-      disk.OpenNow(fmt::format("{}/{}", folder.path(), kManifestName), Disk::Mode::kCreate));
+  const std::string manifest_path = fmt::format("{}/{}", folder.path(), kManifestName);
+  TRY_VOID(disk.OpenNow(manifest_path, Disk::Mode::kCreate));  // an empty folder is never removed
   TRY(const Manifest begun, RequestBackup(link, show));
   Backup backup{folder.path(), begun.created_ms, begun};
   TRY_VOID(FetchSnapshots(link, disk, backup, show_each_ms, show));
@@ -144,13 +151,16 @@ Result<Backup> FetchBackup(Link& link, const std::string& directory, TimeMs show
     TRY(file.record, CheckSnapshot(disk, backup.PathOf(file)));
     TRY(file.sha256, HashFile(backup.PathOf(file)));
   }
-  const std::string text = EncodeManifest(*backup.manifest);
-  TRY_VOID(DecodeManifest(text));
-  TRY_VOID(manifest_file->WriteNow(0, text));
-  TRY_VOID(manifest_file->SyncNow());
-  manifest_file.reset();
-  TRY(backup.path, folder.Publish(FolderName(backup.created_ms)));
-  return backup;
+  // A backup is named by its time. If another run has begun in the same millisecond, take the next.
+  for (;; backup.manifest->created_ms = ++backup.created_ms) {
+    const std::string text = EncodeManifest(*backup.manifest);
+    TRY_VOID(DecodeManifest(text));
+    TRY_VOID(WriteManifest(disk, manifest_path, text));
+    Result<std::string> published = folder.Publish(FolderName(backup.created_ms));
+    if (!published && published.error().code == Code::kBusy) continue;
+    TRY(backup.path, std::move(published));
+    return backup;
+  }
 }
 
 }  // namespace

@@ -86,7 +86,10 @@ Result<std::string> StagingFolder::Publish(const std::string& name) {
   std::string published = fs::path(path_).replace_filename(name);
   TRY_VOID(disk_.SyncDirectoryNow(path_));
   Unlock();
-  TRY_VOID(disk_.RenameNow(path_, published));
+  const Result<void> renamed = disk_.RenameNow(path_, published);
+  if (std::error_code error; !renamed && fs::exists(published, error))
+    return Fail(Code::kBusy, "{}", renamed.error().message);
+  TRY_VOID(renamed);
   path_.clear();
   TRY_VOID(disk_.SyncDirectoryNow(DirectoryOf(published)));
   return published;

@@ -25,6 +25,7 @@ class StagingFolder {
   [[nodiscard]] const std::string& path() const { return path_; }
   /// Renames the folder durably, and returns its new path. Its files must be synced and closed,
   /// because an SMB server refuses to rename a folder with open files.
+  ///   errors  kBusy  the name is taken; the folder stays, and can be published under another
   [[nodiscard]] Result<std::string> Publish(const std::string& name);
 
   /// Deletes a folder. Renames it first, so that a partial folder is never listed or published.

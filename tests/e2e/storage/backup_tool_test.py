@@ -67,6 +67,14 @@ class BackupToolTest(unittest.TestCase):
         self.start("--restore", backup / "shard-0.img")
         self.assertEqual(self.client.call("MGET", "k", "big:2"), [b"v", value])
 
+    def test_backups_that_begin_in_the_same_millisecond_are_all_kept(self) -> None:
+        frozen = ("env", "TZ=UTC", "faketime", "--exclude-monotonic", "-f", "2027-01-01 00:00:00")
+        for _ in range(3):
+            self.tool("backup", "create", self.dir, under=frozen)
+        self.assertEqual(sorted(each.name for each in self.dir.iterdir()),
+                         [f"20270101T000000.00{ms}Z" for ms in range(3)])
+        self.tool("backup", "verify", self.dir)
+
     @slow
     def test_backup_verify_detects_corrupt_and_missing_files(self) -> None:
         self.create()
