@@ -165,6 +165,29 @@ class Variants(ImpersonationCase):
             self.assertEqual(self.page(WHO, config=config), "ana", code)
             self.assertEqual((owners(self.place), labels(self.place)), ([("sam", "ana")], ["sam"]))
 
+    def test_default_key_may_hold_something_other_than_an_id(self) -> None:
+        old = self.released_worker()
+        for value, stored in (("true", True), ("['name' => 'Sam']", {"name": "Sam"})):
+            for worker in (self.app, old):
+                self.place.call("FLUSHALL")
+                self.page(SAM, browser := Browser(worker))
+                self.page(f"session(['impersonated_by' => {value}]); Auth::loginUsingId('ana');",
+                          browser)
+                browser = browser.copy(self.app)
+                self.assertEqual(
+                    self.page("return [Auth::id(), session('impersonated_by')];", browser),
+                    ["ana", stored])
+                self.assertEqual(owners(self.place), [("ana", "")])
+                self.page("Auth::logout();", browser)
+                self.assertIsNone(self.page(WHO, browser))
+
+    def test_configured_key_must_hold_an_id(self) -> None:
+        config = json.dumps({"session.cloakroom.impersonator": "staff"})
+        self.page(SAM, config=config)
+        code = "session(['staff' => true]); Auth::loginUsingId('ana');"
+        status = self.browser.status("/", **self.words(code, config=config))
+        self.assertEqual((status, owners(self.place)), (500, [("sam", "")]))
+
     def test_label_survives_an_automatic_login(self) -> None:
         config = json.dumps({"session.cloakroom.label": "id"})
         self.page(SAM, config=config)

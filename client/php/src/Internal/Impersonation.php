@@ -183,6 +183,10 @@ final class Impersonation
     {
         $key = $this->site->impersonatorKey;
         $employee = $key === null ? null : $data[$key] ?? null;
-        return Site::idOf($employee, 'impersonator');
+        try {
+            return Site::idOf($employee, 'impersonator');
+        } catch (\UnexpectedValueException $error) {
+            return $this->site->hasDefaultKey ? '' : throw $error;
+        }
     }
 }

@@ -29,6 +29,8 @@ final class Site
     public ?\Closure $headers = null;
     /** The session key that holds the employee during an impersonation. */
     public ?string $impersonatorKey = null;
+    /** Whether that key is only a default, under which the application may keep something other than a user. */
+    public bool $hasDefaultKey = false;
     /** @var (\Closure(array<mixed>): ?string)|null Finds the customer in data whose user is still the employee. */
     public ?\Closure $customer = null;
     /** @var (\Closure(array<mixed>, string): mixed)|null Gets the data and the user of a login, and gives its label. */

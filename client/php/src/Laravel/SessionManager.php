@@ -55,6 +55,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
             ($options['record_addresses'] ?? false) ? $address : null,
         );
         $site->impersonatorKey = $guards->impersonatorKey;
+        $site->hasDefaultKey = !isset($options['impersonator']);
         $site->customer = isset($options['user']) ? null : $guards->customer(...);
         $site->label = isset($options['label']) ? self::label($options['label'], $guards) : null;
         $site->secret = (string) $this->config['app.key'];
