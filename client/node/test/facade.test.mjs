@@ -92,6 +92,28 @@ test("Passport: logins appear in the device list, and logouts are final", option
   assert.deepEqual(await visit(show), [null, null, null, false]);
 });
 
+for (const keepSessionInfo of [false, true]) {
+  test(`Passport: a login replaces the user, keepSessionInfo ${keepSessionInfo}`, options,
+    async (t) => {
+      const { app, browser } = await start(t);
+      const visit = browser();
+      const logIn = async (user) => {
+        await visit((request) => request.logIn(user, { keepSessionInfo }));
+        assert.deepEqual((await visit(show)).slice(0, 2), [user, user]);
+        const devices = await Promise.all(['sam', 'ana'].map((each) => app.sessions.devices(each)));
+        assert.deepEqual(devices.map((list) => list.map(({ actingAs }) => actingAs)),
+          user === 'sam' ? [[null], []] : [[], [null]]);
+      };
+      await logIn('ana');
+      await logIn('sam');
+      await visit(({ session }) => {
+        session.set('passport', 'ana');
+        return session.impersonate('ana');
+      });
+      await logIn('sam');
+    });
+}
+
 test('a CSRF token works only with its session', options, async (t) => {
   const { browser } = await start(t);
   const visit = browser();

@@ -303,8 +303,10 @@ class Draft {
     const call = { keys, kept, keptUser, canSetCookie };
     const kind = this.#classifyRegenerate(call);
     await this.#regenerateAs(kind, call);
-    // The kept user is logged in again by the next write, unless the login has lived on.
-    if (keptUser && kind !== RegenerateKind.KEEP_USER) this.pending.assigned = keptUser;
+    // The kept user is logged in again by the next write, unless the login has lived on. Passport
+    // keeps its key only to overwrite it, so that user is not the one who logs in.
+    if (kind === RegenerateKind.KEEP_USER || kind === RegenerateKind.PASSPORT_LOGIN) return;
+    if (keptUser) this.pending.assigned = keptUser;
   }
 
   /** @param {Regenerating} call */
