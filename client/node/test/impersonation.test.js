@@ -184,6 +184,37 @@ test('Fastify with DropInStore: the session stays the employee\'s across regener
     ['session id replaced', 'session id replaced']);
 });
 
+test("Fastify with DropInStore: Passport's way back is no login of the customer", async (t) => {
+  const client = await connect(t);
+  await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', '1']);
+  const store = new DropInStore(
+    { client, namespace: 'shop', user: (data) => data.passport, impersonator: 'employee' });
+  const passport = new (require('@fastify/passport').Authenticator)();
+  passport.registerUserSerializer(async (id) => id);
+  const app = require('fastify')().register(require('@fastify/cookie')).register(
+    require('@fastify/session'), { store, secret: 's'.repeat(32), cookie: { secure: false } });
+  app.register(passport.initialize()).post('/:id', async (request) => {
+    const { params: { id }, query: { employee } } = request;
+    if (employee) Object.assign(request.session, { employee, passport: id });
+    else await request.logIn(id);
+    return '';
+  });
+  let cookies = {};
+  const actors = async (url) => {
+    const response = await app.inject({ method: 'POST', url, cookies });
+    cookies = Object.fromEntries(response.cookies.map(({ name, value }) => [name, value]));
+    return (await store.devices('sam')).map(({ actingAs }) => actingAs);
+  };
+  await app.inject({ method: 'POST', url: '/ana' });
+  const hers = await store.devices('ana');
+  assert.deepEqual([await actors('/sam'), await actors('/ana?employee=sam'), await actors('/sam')],
+    [[null], ['ana'], [null]]);
+  assert.deepEqual([hers.length, await store.devices('ana')], [1, hers]);
+  await actors('/ana?employee=sam');
+  assert.deepEqual(await actors('/ana'), []);
+  assert.notEqual((await store.devices('ana'))[0].handle, hers[0].handle);
+});
+
 test('the core: no renewal turns an impersonation into her login', async (t) => {
   const sessions = new Sessions({ client: await connect(t), namespace: 'shop', user });
   let session = await sessions.open();

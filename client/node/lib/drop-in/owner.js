@@ -23,6 +23,16 @@ async function ownerOf(request, read, write) {
   if (impersonator.key === undefined) return { user: named, previous, isLogin };
   const data = await records.decode(write.fields);
   const identity = impersonator.identify(named, data, previous, isLogin);
+  // @fastify/passport regenerates the session with its old user, and only then sets the new one.
+  // That must not store a login of the customer, which would count toward her session limit.
+  if (write.restarts && read?.actingAs && identity.user === read.actingAs) {
+    for (const key of records.keysWithUser(data)) {
+      delete data[key];
+      delete write.session[key];
+    }
+    write.fields = records.encode(data);
+    return { user: '', previous, isLogin };
+  }
   if (impersonator.markerIn(data) !== identity.marker) {
     impersonator.correct(data, identity);
     write.fields = records.encode(data);

@@ -7,7 +7,7 @@ const { Impersonator } = require('../core/impersonator');
 const { ACTING_AS, LABEL, labelFinder, metaOption } = require('../core/meta');
 const { runningScope } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
-const { callUser } = require('../core/users');
+const { callUser, keysOfOtherUser, userFinder } = require('../core/users');
 const { OldKeys } = require('../express/old-keys');
 const { tokenOf } = require('../ids');
 const { counted, option } = require('../link');
@@ -201,6 +201,12 @@ class Records {
     const user = callUser(find, session) ?? '';
     if (typeof user === 'string' || Number.isSafeInteger(user)) return String(user);
     throw new TypeError(`\`user\` must give a string, an integer or null, not this ${typeof user}`);
+  }
+
+  /** Returns the application's keys that name a user. @param {any} session */
+  keysWithUser(session) {
+    const find = this.#options.user;
+    return find ? keysOfOtherUser(this.ownDataOf(session), userFinder(find), '') : [];
   }
 
   /** Reads a session, first migrating it from its connect-redis key if necessary.
