@@ -32,8 +32,11 @@ def passive(view: View) -> View:
     return view
 
 
-def activity_of(view: object) -> Activity:
-    return PASSIVE if getattr(view, _MARK, False) is True else ORDINARY
+def activity_of(view: object, method: str) -> Activity:
+    """A class-based view can have the mark on its handler for the HTTP method."""
+    handler = getattr(getattr(view, "view_class", view), method.lower(), None)
+    is_marked = any(getattr(each, _MARK, False) is True for each in (view, handler))
+    return PASSIVE if is_marked else ORDINARY
 
 
 def checked_predicate(option: Any, name: str = "passive") -> Any:

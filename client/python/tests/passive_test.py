@@ -17,12 +17,18 @@ from django.contrib.sessions.middleware import SessionMiddleware
 from django.http import HttpResponse, JsonResponse
 from django.test import AsyncClient, override_settings
 from django.urls import path
+from django.utils.decorators import method_decorator
+from django.views import View
 from django_site import ANA, DjangoCase, urlpatterns
 from flask import jsonify, request, session
+from flask.views import MethodView
 from flask_site import FlaskCase, User, who
 from on_disk import wait_for
+from starlette.endpoints import HTTPEndpoint
 
 import cloakroom.asgi
+import cloakroom.django
+import cloakroom.flask
 from cloakroom.flask import CloakroomInterface
 
 
@@ -72,6 +78,20 @@ class DjangoTest(ClockCase, DjangoCase):
         with self.commands() as sent:
             self.browser.get("/time_left")
         self.assertEqual(len(sent), 2)
+
+    def test_method_of_a_class_is_passive_by_itself(self):
+        class Unread(View):
+            def post(self, _):
+                return HttpResponse()
+
+            get = method_decorator(cloakroom.django.passive)(post)
+
+        settings.ROOT_URLCONF.urlpatterns.append(path("unread", Unread.as_view()))
+        self.log_in()
+        self.advance(600)
+        for send, is_used in ((self.browser.get, False), (self.browser.post, True)):
+            self.assertEqual(send("/unread").status_code, 200)
+            self.assertEqual(self.last_use(ANA.pk) > 500_000, is_used)
 
     def test_request_without_a_view_is_ordinary(self):
         self.log_in()
@@ -154,6 +174,18 @@ class FlaskTest(ClockCase, FlaskCase):
             self.visit(who)
         self.assertEqual(len(sent), 1)
 
+    def test_method_of_a_class_is_passive(self):
+        class Unread(MethodView):
+            @cloakroom.flask.passive
+            def get(self):
+                return who()
+
+        self.app.add_url_rule("/unread", view_func=Unread.as_view("unread"))
+        self.log_in()
+        before = self.last_use("ana")
+        self.advance(600)
+        self.assertEqual((self.poll("/unread").text, self.last_use("ana")), ("ana", before))
+
     def test_remember_cookie_is_neither_renewed_nor_used(self):
         self.configure(remember_cookie=True)
         self.app.config["REMEMBER_COOKIE_REFRESH_EACH_REQUEST"] = True
@@ -226,6 +258,17 @@ class AsgiTest(ClockCase, unittest.IsolatedAsyncioTestCase):
                 headers, _ = await self.get(url)
                 self.assertEqual((b"set-cookie" in headers, self.last_use("ana") > 500_000),
                                  (is_used, is_used))
+
+    async def test_method_of_a_class_is_passive(self):
+        class Unread(HTTPEndpoint):
+            @cloakroom.asgi.passive
+            async def get(self, request):
+                return fastapi.Response(request.session.user)
+
+        self.app.add_route("/unread", Unread)
+        before = self.last_use("ana")
+        self.advance(600)
+        self.assertEqual(((await self.get("/unread"))[1], self.last_use("ana")), (b"ana", before))
 
     async def test_ordinary_endpoint_learns_the_end_after_its_own_extension(self):
         @self.app.get("/stay")

@@ -93,8 +93,8 @@ class Session(AsyncSession, WatchesImpersonator, dict[str, Any]):
             self._extension = asyncio.get_running_loop().call_later(left_s / 2, extend)
 
     def _decide(self) -> None:
-        if self._undecided_scope is not None:
-            self._core.decide(activity_of(self._undecided_scope.get("endpoint")))
+        if (scope := self._undecided_scope) is not None:
+            self._core.decide(activity_of(scope.get("endpoint"), scope.get("method", "")))
             self._undecided_scope = None
 
     async def _extend(self) -> None:

@@ -12,7 +12,7 @@ from django.core.handlers.base import BaseHandler
 from django.urls import get_resolver
 
 from .. import _activity
-from .._activity import ORDINARY, PASSIVE, UNDECIDED, activity_of
+from .._activity import ORDINARY, PASSIVE, UNDECIDED, Activity, activity_of
 from .._compat.detection import SINCE_0_7
 from ._old import storable
 from ._session import SessionStore
@@ -79,9 +79,8 @@ def finish(session: SessionStore) -> None:
         session._client._run(core.extend())
 
 
-def _decide(session: SessionStore, view: object) -> None:
+def _decide(session: SessionStore, activity: Activity) -> None:
     core = session._core
-    activity = activity_of(view)
     if activity is ORDINARY and getattr(core.context, "awaits_save", False):
         return
     core.decide(activity)
@@ -102,7 +101,7 @@ def _resolve_request(self: Any, request: Any) -> Any:
     match = _django_resolve_request(self, request)
     session = getattr(request, "session", None)
     if isinstance(session, SessionStore) and session._core.activity is UNDECIDED:
-        _decide(session, match.func)
+        _decide(session, activity_of(match.func, request.method))
     return match
 
 

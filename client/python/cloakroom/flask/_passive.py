@@ -30,7 +30,7 @@ def await_view(request: Request, core: RequestSession, client: Cloakroom,
     awaits_save  only the save can tell that the request is ordinary
     """
     def decide(view: object) -> None:
-        activity = activity_of(view)
+        activity = activity_of(view, request.method)
         if activity is not ORDINARY or not awaits_save:
             core.decide(activity)
             client._run(core.extend())
