@@ -114,6 +114,23 @@ for (const keepSessionInfo of [false, true]) {
     });
 }
 
+test('Passport: a logout from an impersonation can leave a flash message', options, async (t) => {
+  const { app, browser } = await start(t);
+  const visit = browser();
+  await visit((request) => request.logIn('sam'));
+  await visit(({ session }) => {
+    Object.assign(session, { passport: 'ana', cart: 1 });
+    return session.impersonate('ana');
+  });
+  await visit(async (request) => {
+    await request.logOut();
+    request.flash('info', 'bye');
+  });
+  assert.deepEqual(await visit((request, reply) => reply.flash('info')), ['bye']);
+  assert.deepEqual([await visit(show), await app.sessions.devices('sam')],
+    [[null, null, null, false], []]);
+});
+
 test('a CSRF token works only with its session', options, async (t) => {
   const { browser } = await start(t);
   const visit = browser();

@@ -290,6 +290,8 @@ class Draft {
     const wasLive = await this.#core.logOut();
     if (!wasLive) this.cookie.leaveAlone();
     this.#restart(kept);
+    // Otherwise a save would take data without a user for another logout, and not store them.
+    this.pending.markStored();
     return wasLive;
   }
 
