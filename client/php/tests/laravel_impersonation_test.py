@@ -167,7 +167,8 @@ class Variants(ImpersonationCase):
 
     def test_default_key_may_hold_something_other_than_an_id(self) -> None:
         old = self.released_worker()
-        for value, stored in (("true", True), ("['name' => 'Sam']", {"name": "Sam"})):
+        for value, stored in (("true", True), ("['name' => 'Sam']", {"name": "Sam"}),
+                              ("collect(['sam'])", ["sam"])):
             for worker in (self.app, old):
                 self.place.call("FLUSHALL")
                 self.page(SAM, browser := Browser(worker))

@@ -185,7 +185,8 @@ final class Impersonation
         $employee = $key === null ? null : $data[$key] ?? null;
         try {
             return Site::idOf($employee, 'impersonator');
-        } catch (\UnexpectedValueException $error) {
+        } catch (\Exception $error) {
+            // An object's __get() can throw too, as that of Laravel's collections does.
             return $this->site->hasDefaultKey ? '' : throw $error;
         }
     }
