@@ -28,14 +28,15 @@ def passive(view: View) -> View:
     session."""
     global has_passive_views
     has_passive_views = True
-    setattr(view, _MARK, True)
+    setattr(getattr(view, "__func__", view), _MARK, True)  # A bound method takes no attributes.
     return view
 
 
 def activity_of(view: object, method: str) -> Activity:
-    """A class-based view can have the mark on its handler for the HTTP method."""
-    handler = getattr(getattr(view, "view_class", view), method.lower(), None)
-    is_marked = any(getattr(each, _MARK, False) is True for each in (view, handler))
+    """A class-based view can have the mark on its class, or on its handler for the HTTP method."""
+    view_class = getattr(view, "view_class", view)
+    handler = getattr(view_class, method.lower(), None)
+    is_marked = any(getattr(each, _MARK, False) is True for each in (view, view_class, handler))
     return PASSIVE if is_marked else ORDINARY
 
 

@@ -186,6 +186,20 @@ class FlaskTest(ClockCase, FlaskCase):
         self.advance(600)
         self.assertEqual((self.poll("/unread").text, self.last_use("ana")), ("ana", before))
 
+    def test_whole_class_or_bound_method_is_passive(self):
+        @cloakroom.flask.passive
+        class Unread(MethodView):
+            def get(self):
+                return who()
+
+        self.app.add_url_rule("/class", view_func=Unread.as_view("unread"))
+        self.app.add_url_rule("/bound", view_func=cloakroom.flask.passive(Unread().get))
+        self.log_in()
+        before = self.last_use("ana")
+        self.advance(600)
+        for url in ("/class", "/bound"):
+            self.assertEqual((self.poll(url).text, self.last_use("ana")), ("ana", before))
+
     def test_remember_cookie_is_neither_renewed_nor_used(self):
         self.configure(remember_cookie=True)
         self.app.config["REMEMBER_COOKIE_REFRESH_EACH_REQUEST"] = True
