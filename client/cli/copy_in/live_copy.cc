@@ -7,6 +7,7 @@
 #include <csignal>
 #include <deque>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include "client/cli/connection/retry.h"
@@ -201,11 +202,12 @@ class LiveCopy {
   /// Removes the large values from `keys`. Those that exist wait in the pacer, and the others are
   /// deleted at once, which needs no DUMP.
   [[nodiscard]] Result<void> TakeLargeKeys(uint32_t db, std::vector<std::string>& keys) {
-    const auto large = std::ranges::partition(
-        keys, [&](const std::string& key) { return !pacer_.IsLarge(db, key); });
+    const auto is_small = [&](const std::string& key) { return !pacer_.IsLarge(db, key); };
+    // clang 14 cannot compile the subrange that ranges::partition returns.
+    const std::span large(std::partition(keys.begin(), keys.end(), is_small), keys.end());
     std::vector<std::string> gone;
     const auto visit = [&](size_t i, const SourceReader::Value& value) -> Result<void> {
-      const std::string& key = std::span(large)[i];
+      const std::string& key = large[i];
       value.exists ? pacer_.Defer(db, key, taken_ms_) : gone.push_back(key);
       return {};
     };
@@ -213,7 +215,7 @@ class LiveCopy {
     const bool any_deferred = gone.size() < large.size();
     TRY(const bool any_deleted, CopyAll(db, gone));
     if (any_deferred || any_deleted) RecordWrite();
-    keys.erase(large.begin(), large.end());
+    keys.resize(keys.size() - large.size());
     return {};
   }
 
