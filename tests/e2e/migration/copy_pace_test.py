@@ -97,7 +97,7 @@ class PaceTest(unittest.TestCase):
     def test_renaming_or_moving_a_value_needs_no_room_for_two(self) -> None:
         copy = self.start(["hash:0"], 20_000)
         used = int(info(self.client, "memory")["used_memory_keys"])
-        self.client.call("CONFIG", "SET", "maxmemory-keys", used * 13 // 10)
+        self.client.call("CONFIG", "SET", "maxmemory-keys", used * 17 // 10)  # RESTORE needs 1.5
         renames = [("RENAME", f"hash:{n}", f"hash:{n + 1}") for n in range(5)]
         for command in (*renames, ("MOVE", "hash:5", 1), ("SELECT", 1), ("MOVE", "hash:5", 0)):
             self.source.call(*command)
