@@ -119,7 +119,8 @@ void Namespaces::ForgetPastTombstones(TimeMs now) {
     return;
   has_past_tombstones_ = false;
   ForEach([&](Namespace& ns) {
-    std::erase_if(ns.past_tombstones, [&](const auto& past) { return past.until <= now; });
+    // A later op in this millisecond may still make a session expire at `now`.
+    std::erase_if(ns.past_tombstones, [&](const auto& past) { return past.until < now; });
     if (!ns.past_tombstones.empty()) has_past_tombstones_ = true;
   });
 }

@@ -282,6 +282,25 @@ TEST_F(SessionSpaceTest, TombstonesFollowThePolicyOfTheirTime) {
   }
 }
 
+// A preset's limit ends a session in the millisecond in which the policy has changed.
+TEST_F(SessionSpaceTest, ASweepDoesNotChangeTheTombstoneOfASessionThatEndsAtAPolicyChange) {
+  const IssuedSession made = Create("ana");
+  const TimeMs created = shard.now;
+  shard.now += kMinuteMs;
+  SessionPolicy policy;
+  policy.tombstone_ms = kHourMs;
+  Add(shard.batch, SessionPolicyOp{"shop", policy});
+  shard.Commit();
+  shard.SweepAll();  // the replica does not
+  Add(shard.batch, SessionSlideOp{KeyOfToken(made.token), created, kMinuteMs});
+  shard.Commit();
+  SessionShard replica;
+  for (size_t i = 0; i < shard.log.size(); ++i)
+    SessionShard::Apply(replica.space, i + 1, shard.log[i].first, shard.log[i].second);
+  EXPECT_EQ(SessionShard::Lines(shard.space, shard.now),
+            SessionShard::Lines(replica.space, shard.now));
+}
+
 // At rest there is only slot and hash: neither the log nor the memory of any entry gives a login.
 TEST_F(SessionSpaceTest, NoTokenRestsAnywhere) {
   std::vector<std::string> tokens;
