@@ -20,7 +20,7 @@ from places import HEAD_STARTS
 from . import devices, fixed, owner, steps
 from .history import History
 from .player import Player
-from .rules import Rules, Violation
+from .rules import EXTRA, Rules, Violation
 from .steps import Walk
 
 ONLY_SEED, ONLY_WALK = os.environ.get("CLOAKROOM_SIM_SEED"), os.environ.get("CLOAKROOM_WALK")
@@ -109,9 +109,12 @@ class Walks(unittest.TestCase):
                 break
         return kind
 
-    def report(self, workers: list[App], walk: Walk, kind: str) -> None:
-        short = steps.shrink(walk, lambda each: all(
+    def shrink(self, workers: list[App], walk: Walk, kind: str) -> Walk:
+        return steps.shrink(walk, lambda each: all(
             self.judge(workers, each, head_start)[0] == kind for head_start in HEAD_STARTS[:2]))
+
+    def report(self, workers: list[App], walk: Walk, kind: str) -> None:
+        short = self.shrink(workers, walk, kind)
         self.fail(f"{kind}\nCLOAKROOM_WALK='{steps.show(short)}'\n"
                   + trace(self.judge(workers, short, HEAD_STARTS[1])[1]))
 
@@ -156,15 +159,23 @@ class Walks(unittest.TestCase):
         self.check(random_walks(SEEDS))
 
     def test_walks_with_a_worker_of_the_last_release(self) -> None:
-        """A walk need only pass if it does so with the release alone. That is judged with the
-        longest head start, because a shorter one may hide a fault of the release by chance."""
+        """A walk need only pass if it does so with the release alone, also in its shortest form."""
         old, new = self.enterContext(
             released.old_and_new_workers(self.folder, RELEASE, self.port, **self.options("old")))
+
+        def release_fails(walk: Walk) -> bool:
+            """A shorter head start may hide a fault of the release by chance."""
+            return bool(self.judge([old], walk, HEAD_STARTS[-1])[0])
+
         walks = random_walks(SEEDS // 4) | (fixed_walks() if IS_FULL or ONLY_WALK else {})
         for name, drawn in walks.items():
             walk = [step for step in drawn if step[0] != "keys"]
             for workers in ([old, new], [new, old]):
                 kind = self.violation(workers, walk)
-                if kind and not self.judge([old], walk, HEAD_STARTS[-1])[0]:
+                # Tabs with an older cookie share an id, which 0.6.0 derives from the cookie alone.
+                is_documented = kind == EXTRA and any("older" in step for step in walk)
+                if not kind or is_documented or release_fails(walk):
+                    continue
+                if not release_fails(self.shrink(workers, walk, kind)):
                     with self.subTest(name, first="old" if workers[0] is old else "new"):
                         self.report(workers, walk, kind)
