@@ -122,7 +122,7 @@ Result<void> LoginSummary::Take(const ReplyTree& reply, int64_t took_us) {
 void LoginSummary::ChooseCount(int64_t listed, int64_t took_us) {
   constexpr int kProbes = 5;
   if (pages_ < kProbes) round_trip_us_ = std::min(round_trip_us_, took_us);
-  const int64_t wanted = std::clamp<int64_t>(round_trip_us_ / 4, 200, 5000);
+  const int64_t wanted = std::clamp<int64_t>(round_trip_us_ / 4, 50, 5000);
   if (++pages_ == kProbes) count_ = wanted;
   // In a scattered namespace, each shard adds its own `count_` sessions to a page.
   if (pages_ > kProbes && listed > 2 * wanted)
