@@ -27,7 +27,8 @@ func (f *newFeature) isWorthTrying() bool {
 	return missingAt == nil || time.Since(*missingAt) > time.Minute
 }
 
-var unknownOptionError = regexp.MustCompile(`^ERR (?:unknown option ')?([A-Z]+)\b`)
+// If only some shards lack an option, their error is quoted in a PARTIAL.
+var unknownOptionError = regexp.MustCompile(`^(?:PARTIAL [^:]*: )?ERR (?:unknown option ')?([A-Z]+)\b`)
 
 // unsupportedOption returns the name of the [optional] in args that has caused err, or "".
 func unsupportedOption(err error, args []any, omitted []string) string {

@@ -54,6 +54,8 @@ final class StoreException extends \RuntimeException
     /** @internal Returns the option that the server does not know, or an empty string for any other error. */
     public function unknownOption(): string
     {
-        return preg_match("/^ERR unknown option '(\w+)'/", $this->getMessage(), $option) ? $option[1] : '';
+        // If only some shards lack the option, their error is quoted in a PARTIAL.
+        $refusal = "/^(?:PARTIAL [^:]*: )?ERR unknown option '(\w+)'/";
+        return preg_match($refusal, $this->getMessage(), $option) ? $option[1] : '';
     }
 }

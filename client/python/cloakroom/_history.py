@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from ._compat.detection import refuses_reason
-from ._errors import log
+from ._errors import Partial, log
 from ._redis_py import ERROR_REPLIES
 from ._send import Command
 from ._wire import Plan
@@ -32,10 +32,11 @@ def reason_or(default: str, reason: str | None) -> str:
 
 
 def with_reason(revoke: Command, reason: str) -> Plan[int]:
-    """Sends a revocation, and returns its count. A server before 0.7.0 gets it without a reason."""
+    """Sends a revocation, and returns its count. A server before 0.7.0 gets it without a reason.
+    If only some shards are that old, their refusal arrives as PARTIAL."""
     try:
         return int((yield from revoke("REASON", reason)))
-    except ERROR_REPLIES as error:
+    except (Partial, *ERROR_REPLIES) as error:
         if not refuses_reason(error):
             raise
     return int((yield from revoke()))

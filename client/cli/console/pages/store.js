@@ -98,9 +98,14 @@ export async function ask(commands) {
 /** @param {unknown} reply */
 export const isDenied = reply => reply instanceof Error && reply.message.startsWith('NOPERM');
 
-/** Whether a node does not know the command or one of its options. @param {unknown} reply */
+/**
+ * Whether a node does not know the command or one of its options. If other shards do, a PARTIAL
+ * quotes its error.
+ * @param {unknown} reply
+ */
 export const isUnsupported = reply => reply instanceof Error
-  && /^ERR (unknown (command|option) '\w|wrong number of arg|.* on all nodes)/.test(reply.message);
+  && /^ERR (unknown (command|option) '\w|wrong number of arg|.* on all nodes)/
+    .test(reply.message.replace(/^PARTIAL [^:]*: /, ''));
 
 /** The progress of a scan at `cursor`, from 0 to 1. @param {string} cursor */
 export const shareBefore = cursor => Number(cursor) / CURSOR_END;

@@ -14,7 +14,8 @@ class Feature {
   /** @param {...string} options */
   constructor(...options) {
     // Match only the start of the error, because the rest lists the options that the server knows.
-    this.#refusal = RegExp(`^ERR (unknown option ')?(${options.join('|')})\\b`);
+    // If only some shards lack the option, their error is quoted in a PARTIAL.
+    this.#refusal = RegExp(`^(PARTIAL [^:]*: )?ERR (unknown option ')?(${options.join('|')})\\b`);
   }
 
   /** Returns the feature of a whole command, which an older account may not be allowed either. */

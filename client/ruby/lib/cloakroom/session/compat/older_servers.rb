@@ -15,7 +15,7 @@ module Cloakroom
           @seen = Feature.new(/\AERR unknown option 'SEEN'/)
           @no_reuse = Feature.new(/\AERR unknown option 'NOREUSE'/)
           @ttl = Feature.new(/\AERR unknown option '(?:JOINED|NOREUSE|NOEXTEND|WITHTTL)'/)
-          @reason = Feature.new(/\AERR .*\bREASON\b/)
+          @reason = Feature.new(/\A(?:PARTIAL [^:]*: )?ERR .*\bREASON\b/)
           @explain = Feature.new(/\A(?:ERR|NOPERM)/)
         end
 
@@ -87,7 +87,8 @@ module Cloakroom
         # Yields the option WITHTTL, or none for such a server.
         def with_ttl = @ttl.use { |supported| yield supported ? %w[WITHTTL] : [] }
 
-        # Servers before 0.7.0 lack REASON. Yields that option with +text+, or none.
+        # Servers before 0.7.0 lack REASON. Yields that option with +text+, or none. If only some shards are that old,
+        # their rejection is quoted in a PARTIAL.
         def with_reason(text) = @reason.use { |supported| yield supported ? ["REASON", text] : [] }
 
         # Servers before 0.7.0 lack SESSION.EXPLAIN, and an account that was set up for them may not allow it.

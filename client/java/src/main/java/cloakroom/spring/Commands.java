@@ -108,7 +108,8 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   private static boolean isWorthRetrying(RuntimeException error, int attempt) {
     // A client may notice that its server has restarted only when it sends the next command.
     boolean isReset = NestedExceptionUtils.getRootCause(error) instanceof SocketException;
-    return (isReset && attempt == 1) || TEMPORARY_ERRORS.contains(codeOf(error));
+    boolean isTemporary = TEMPORARY_ERRORS.contains(codeOf(error)) && !Compat.rejectsOption(error);
+    return (isReset && attempt == 1) || isTemporary;
   }
 
   static byte[][] encode(List<Object> args) {

@@ -154,6 +154,11 @@ final class Compat {
     return keyPrefix + "moved:" + HexFormat.of().formatHex(Records.sha256(id));
   }
 
+  /** Whether a server lacks an option. If only some shards do, a PARTIAL quotes their error. */
+  static boolean rejectsOption(RuntimeException error) {
+    return Commands.messageOf(error).matches("(?s)(PARTIAL [^:]*: )?ERR unknown option.*");
+  }
+
   /** Leaves an option out for older servers, which reject it. */
   static final class Option {
     /** For how long a server that has rejected the option does not get it. */
@@ -174,7 +179,7 @@ final class Compat {
       try {
         return command.apply(words);
       } catch (DataAccessException error) {
-        if (!Commands.messageOf(error).startsWith("ERR unknown option")) {
+        if (!rejectsOption(error)) {
           throw error;
         }
         pausedUntilNanos = System.nanoTime() + pause.toNanos();
