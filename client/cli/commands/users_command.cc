@@ -71,7 +71,7 @@ int RunUsersCommand(Conversation& server, const std::vector<std::string>& args, 
     command->add_option("NS", request.ns, "The namespace of the application")->required();
     command->add_flag("--json", request.json, "Print JSON");
   }
-  find->add_option("TEXT", request.search, "A part of the label, in any case")->required();
+  find->add_option("LABEL", request.search, "A part of the label, in any case")->required();
   list->add_option("--search", request.search,
                    "Only users with this text in a column, ignoring case; for labels, see `find`")
       ->type_name("TEXT");

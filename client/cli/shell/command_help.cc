@@ -93,7 +93,7 @@ std::string CommandHelp::Overview() const {
                     {"  sessions list|ended|revoke NS USER", "the devices of a user, as a table"},
                     {"  sessions summary NS", "when and from where users logged in"},
                     {"  users list|show|erase NS [USER]", "the user table"},
-                    {"  users find NS TEXT", "search the labels of sessions"},
+                    {"  users find NS LABEL", "search the labels of sessions"},
                     {"  users block|unblock NS USER", "keep a user from logging in"},
                     {"  Tab", "completes a word, or shows the arguments"},
                     {"  Up, Ctrl-R", "find earlier lines"},
