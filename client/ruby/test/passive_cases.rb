@@ -2,6 +2,8 @@
 
 require "rack/session/redis"
 
+Rack::Request::Helpers.define_method(:multithread?) { true } if Rack.release >= "3" # redis-rack 2 calls it
+
 # Tests passive requests and ends_in. tests/stores has the usual cases.
 module PassiveCases
   include Browsing
