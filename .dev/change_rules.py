@@ -24,7 +24,7 @@ SIMULATIONS = "tests:sim planted asan:sim long:sim"
 ALL_STORES = ("stores trixie sid experimental django boot3 next newest manual stores-upgrade "
               "old-programs")
 # Each language's store, on all its platforms.
-NODE = "stores:node next newest stores-upgrade old-programs:node"
+NODE = "stores:node next newest manual:node stores-upgrade old-programs:node"
 PYTHON = "stores:python django stores-upgrade old-programs:python"
 PHP = "stores:php trixie:php sid:php experimental manual:php stores-upgrade old-programs:php"
 RUBY = "stores:ruby trixie:ruby sid:ruby manual:ruby stores-upgrade old-programs:ruby"
