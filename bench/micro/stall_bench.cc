@@ -54,7 +54,6 @@ constexpr std::string_view kRound[] = {
     "session.why {0}x",
     "session.scan web",
     "session.scan web LABEL nobody",
-    "session.scan web LABEL nobody ENDED",
     "session.revokematch web IP 198.51.100.0/24",
     "session.policy web SET grace-ms 0",
     "session.create small ana",
