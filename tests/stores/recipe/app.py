@@ -81,7 +81,7 @@ def revoke(user: str, reason: str, *which: str) -> None:
         call("SESSION.REVOKE", NS, user, *which,
              "REASON", reason.encode()[:200].decode(errors="ignore"))
     except ReplyError as error:
-        if not str(error).startswith("ERR unknown option"):
+        if "ERR unknown option" not in str(error):
             raise
         call("SESSION.REVOKE", NS, user, *which)
 
