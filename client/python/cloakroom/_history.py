@@ -18,6 +18,7 @@ PASSWORD_CHANGED = "password changed"
 REPLACED_BY_LOGIN = "replaced by a login"
 
 _BYTES_MAX = 200
+_REFUSALS: tuple[type[Exception], ...] = (Partial, *ERROR_REPLIES)
 
 
 def shortened(text: str) -> str:
@@ -36,7 +37,7 @@ def with_reason(revoke: Command, reason: str) -> Plan[int]:
     If only some shards are that old, their refusal arrives as PARTIAL."""
     try:
         return int((yield from revoke("REASON", reason)))
-    except (Partial, *ERROR_REPLIES) as error:
+    except _REFUSALS as error:
         if not refuses_reason(error):
             raise
     return int((yield from revoke()))
