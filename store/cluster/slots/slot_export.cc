@@ -107,7 +107,7 @@ bool SlotExport::IsStillSafe() const {
 }
 
 bool SlotExport::is_safe() const {
-  return holds_ && IsStillSafe() && unsent_.empty() &&
+  return holds_ && !has_failed() && IsStillSafe() && unsent_.empty() &&
          (sender_.IsCaughtUp() || InjectBug(Bug::kDropsLastChanges));
 }
 

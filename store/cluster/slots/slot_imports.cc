@@ -178,6 +178,8 @@ void SlotImports::SetWhole(Import& import, bool is_whole) {
 }
 
 void SlotImports::RecordSafe(Import& import) {
+  // Senders before build 13 may hand the slots over before they react to kAnew.
+  if (import.state == SlotsAnswer::State::kAnew) return;
   const uint64_t safe = shard_.Reached(ImportLevel());
   while (!import.records.empty() && import.records.front().second <= safe) {
     import.safe = import.records.front().first;

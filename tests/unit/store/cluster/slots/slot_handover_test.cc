@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <functional>
+#include <utility>
 
 #include "store/cluster/slots/slot_export.h"
 #include "store/cluster/slots/slot_imports.h"
@@ -56,21 +58,25 @@ class SlotHandoverTest : public testing::Test {
   RpcContext receiver{to.machine.clock, *to.shard};
   MovePace pace{from.machine.clock};
   SlotSweeper sweeper{*to.shard};
-  SlotImports imports{
-      receiver, sweeper,
-      [this](NodeId, std::string_view answer) { sending.Answered(*DecodeSlotsAnswer(answer)); },
-      [] {}};
+  SlotImports imports{receiver, sweeper,
+                      [this](NodeId, std::string_view answer) {
+                        sending.Answered(last_answer = *DecodeSlotsAnswer(answer));
+                      },
+                      [] {}};
   SlotExport sending{sender,
                      {.attempt = {.from = 0, .epoch = 1, .to_epoch = 1}, .slots = ~SlotSet()},
                      [this](std::string_view message) { Deliver(*DecodeSlotsMessage(message)); }};
 
   uint64_t delivered = 0;
+  SlotsAnswer last_answer;
+  std::function<void(const SlotsMessage&)> after_delivery = [](const SlotsMessage&) {};
 
   void Deliver(const SlotsMessage& message) {
     // Write at the receiver, so that each new message needs another fsync.
     if (message.sequence > delivered) RevokeAtReceiver();
     delivered = std::max(delivered, message.sequence);
     imports.Take(1, message);
+    after_delivery(message);
   }
   void RevokeAtReceiver() {
     WriteBatch batch;
@@ -93,6 +99,25 @@ TEST_F(SlotHandoverTest, SlotHandoverWaitsWhileTheTargetIsPaused) {
   EXPECT_EQ(to.shard->keys().Size(0), 0U);
   receiver.may_write = true;
   EXPECT_TRUE(Move(50));
+}
+
+// The receiver's data changes just as it gets the last message. The answer to that message must not
+// let the slots change owner, even if the sender or the receiver is of an older build.
+TEST_F(SlotHandoverTest, SlotHandoverNeverFollowsARequestToStartOver) {
+  uint64_t last = 0;
+  after_delivery = [&](const SlotsMessage& message) {
+    if (!message.holds || std::exchange(last, message.sequence) != 0) return;
+    imports.Step(INT64_MAX, true);
+    WriteBatch batch;
+    batch.Delete(0, to.shard->keys().Ref("key"));
+    to.shard->Commit(batch);
+  };
+  EXPECT_FALSE(Move(50));
+  ASSERT_EQ(last_answer.state, SlotsAnswer::State::kAnew);
+  EXPECT_LT(last_answer.safe, last);
+  last_answer.safe = last;
+  sending.Answered(last_answer);
+  EXPECT_FALSE(sending.is_safe());
 }
 
 // If a user's sessions span shards, a stored revocation must reject logins with ids in any slot.
