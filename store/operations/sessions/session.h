@@ -123,6 +123,7 @@ struct FoundSession : SessionSpace::Found {
   bool is_dormant = false;
   /// kLive: the token is past its grace period, and is admitted only to repeat its rotation.
   bool is_repeat = false;
+  bool is_ending = false;  // LookUp has added an op that ends the session
 
   /// Whether the session is in its user's list, and counts toward the session limit.
   [[nodiscard]] bool is_device() const {

@@ -159,8 +159,10 @@ FoundSession LookUp(const SessionSpace& space, const PresentedToken& token, bool
       AddFirstUse(space, found, batch);
     return found;
   }
-  if (found.state == SessionSpace::TokenState::kEnded && found.cut && may_write)
+  if (found.state == SessionSpace::TokenState::kEnded && found.cut && may_write) {
     AddCut(space, found, now, batch);
+    found.is_ending = true;
+  }
   if (found.state == SessionSpace::TokenState::kRotated && Follows(space, token, found, now)) {
     found.state = SessionSpace::TokenState::kLive;
     found.old_token = true;
@@ -176,12 +178,14 @@ FoundSession LookUp(const SessionSpace& space, const PresentedToken& token, bool
       IsOutgoing(space, found, now))
     return found;
   const Namespace& ns = space.NamespaceOf(found.view);
-  if (!may_write)
+  if (!may_write) {
     space.CountReuse(found.view);
-  else if (RecordReuse(space, found, token.ns))
+  } else if (RecordReuse(space, found, token.ns)) {
     AddEnd(space, ns, found.key, SessionEnd::kReused, now, batch);
-  else
+    found.is_ending = true;
+  } else {
     TraceReuse(space, found, now, batch);
+  }
   return found;
 }
 

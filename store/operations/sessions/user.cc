@@ -317,12 +317,10 @@ NamedSession FindNamedSession(const SessionSpace& space, std::string_view ns, st
                               std::string_view token, bool may_write, TimeMs now,
                               WriteBatch& batch) {
   NamedSession named;
-  const bool was_empty = batch.empty();
   PresentedToken id(token);
   id.ns = ns;
-  const SessionSpace::Found found = LookUp(space, TokenOfId(space, id, now), may_write, now, batch);
-  if (was_empty && !batch.empty() && found.state != SessionSpace::TokenState::kLive)
-    named.ended = found.key;
+  const FoundSession found = LookUp(space, TokenOfId(space, id, now), may_write, now, batch);
+  if (found.is_ending) named.ended = found.key;
   if (found.state == SessionSpace::TokenState::kLive && found.view.user == user &&
       space.NamespaceOf(found.view).name == ns)
     named.live = found.key;

@@ -135,6 +135,27 @@ TEST_F(SessionModuleTest, PutAnswersVersionAndDeadline) {
   EXPECT_EQ(After(h.Run("SESSION.GET", kForeign), "fields"), "*0\r\n");
 }
 
+TEST_F(SessionModuleTest, OldTokenAsCurrentOrExceptHidesOnlyASessionThatItsReuseEnds) {
+  for (const std::string_view on_reuse : {"count", "revoke"}) {
+    SCOPED_TRACE(on_reuse);
+    ASSERT_EQ(h.Run("SESSION.POLICY", "shop", "SET", "on-reuse", on_reuse).front(), '*');
+    const bool survives = on_reuse == "count";
+    const auto rotated = [this] {
+      const std::string old = Create("ana");
+      return std::pair(old, BulksIn(h.Run("SESSION.ROTATE", old)));
+    };
+    const auto [listed_old, listed] = rotated();
+    const std::string page = h.Run("SESSION.LIST", "shop", "ana", "CURRENT", listed_old);
+    EXPECT_EQ(page.find(listed.at(3)) != std::string::npos, survives);
+
+    const auto [revoked_old, revoked] = rotated();
+    EXPECT_EQ(
+        h.Run("SESSION.REVOKE", "shop", "ana", "HANDLE", "1", revoked.at(3), "EXCEPT", revoked_old),
+        Int(survives ? 1 : 0));
+    EXPECT_EQ(h.Run("SESSION.GET", revoked.at(1)), "$-1\r\n");
+  }
+}
+
 TEST_F(SessionModuleTest, ListShowsNoTokensAndMarksTheCurrent) {
   const std::string first = Create("ana", "META", "1", "agent", "Firefox");
   const TimeMs created = Now();
