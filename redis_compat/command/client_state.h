@@ -149,7 +149,7 @@ struct ClientState {
   /// queue, so this node's role, disk and memory are no reason to refuse a command.
   struct Route {
     bool queues_for_primary = false;
-    bool is_gathered = false;       // see IsPartOfFanOut
+    bool is_gathered = false;       // IsPartOfFanOut for the current command
     TimeMs confirmed_at = 0;        // see kConfirm
     uint64_t watched_at_moves = 0;  // SlotRouter::moves at the last WATCH
   } route;
@@ -170,6 +170,19 @@ struct ClientState {
     uint64_t net_input_bytes = 0;
     uint64_t net_output_bytes = 0;
   } usage;
+
+  /// Whether the forwarding node has sent this client's next command to all shards, which it
+  /// signals by sending CLUSTER OWNERS just before it.
+  [[nodiscard]] bool IsPartOfFanOut(std::string_view command) const {
+    if (!origin.takes_write_marks) return false;
+    // A suspended command resumes with its own name in last_command.
+    return usage.last_command == command ? route.is_gathered
+                                         : usage.last_command == "cluster|owners";
+  }
+  void RecordCommand(std::string_view command) {
+    route.is_gathered = IsPartOfFanOut(command);
+    usage.last_command = command;
+  }
 
   /// The reply to CLIENT GETREDIR.
   [[nodiscard]] int64_t redirect() const {

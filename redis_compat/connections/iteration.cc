@@ -405,8 +405,8 @@ bool Iteration::Forwards(Item& item) {
   if (command != nullptr && (command->spec->flags & kAllowBusy) != 0 &&
       command->spec->routing.asks_all() && dispatcher_.busy())
     command = nullptr;
-  const std::string shortened =
-      command != nullptr ? DropTooNewOption(item, command->spec->routing) : "";
+  const bool is_whole = command != nullptr && !connection.client.IsPartOfFanOut(command->full_name);
+  const std::string shortened = is_whole ? DropTooNewOption(item, command->spec->routing) : "";
   const std::string_view bytes =
       shortened.empty() ? connection.input().unread().substr(0, item.bytes) : shortened;
   switch (forwarder_->Take(connection, command, ArgsOf(item), item.prepared.first_key, bytes)) {

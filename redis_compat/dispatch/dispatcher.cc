@@ -179,7 +179,7 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
   client.usage.last_active_ms = shard_.steady();
   if (client.options.reply_mode == ReplyMode::kSkipNext) [[unlikely]]
     client.options.reply_mode = ReplyMode::kSkip;
-  if (command != nullptr) client.usage.last_command = command->full_name;
+  if (command != nullptr) client.RecordCommand(command->full_name);
 
   if (!refusal && (!client.multi.is_open || (command->spec->flags & kNotQueued) != 0)) [[likely]] {
     if (!MayRunScripts(client, *command)) [[likely]] {
@@ -309,7 +309,7 @@ void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared
   client.reply.bytes_max = client.reply.budget = SIZE_MAX;
   if (client.options.reply_mode == ReplyMode::kSkipNext)
     client.options.reply_mode = ReplyMode::kSkip;
-  if (command != nullptr) client.usage.last_command = command->full_name;
+  if (command != nullptr) client.RecordCommand(command->full_name);
   if (refusal) {
     client.wait.End();
     executor_.Refuse(client, command, *std::move(refusal), out);

@@ -299,7 +299,7 @@ bool Forwarding::Count(ClientState& client, const Command& command) {
     Tracking::RecordForwarded(client, *command.spec);
   ++client.usage.commands;
   client.usage.last_active_ms = dispatcher_.shard().steady();
-  client.usage.last_command = command.full_name;
+  client.RecordCommand(command.full_name);
   return client.options.reply_mode == ReplyMode::kOff ||
          std::exchange(client.options.reply_mode, ReplyMode::kOn) != ReplyMode::kOn;
 }
@@ -441,7 +441,7 @@ Forwarding::Verdict Forwarding::TakeUnforwardable(Connection& connection, const 
     return Verdict::kHere;
   SlotRouter::Route to = router_.Find(spec, args, first_key);
   if (spec.routing.may_scatter() && client.origin.takes_write_marks) {
-    const bool is_part = IsPartOfFanOut(client, *command);
+    const bool is_part = client.IsPartOfFanOut(command->full_name);
     // This node and the forwarding node may disagree on whether the namespace is scattered. The
     // node that considers it scattered asks all shards.
     if (to.kind == Kind::kAll && !is_part) {

@@ -57,13 +57,6 @@ void ShareScripts(SharedScripts* scripts, const MultiQueue& queue) {
 
 }  // namespace
 
-bool IsPartOfFanOut(ClientState& client, const Command& command) {
-  // When a suspended command resumes, last_command is its own name, so is_gathered stays unchanged.
-  if (client.usage.last_command != command.full_name)
-    client.route.is_gathered = client.usage.last_command == "cluster|owners";
-  return client.route.is_gathered;
-}
-
 void Gatherer::Ask(ClientRoute& route, const Command& command, Args args, bool muted) {
   DCHECK(route.order().split() == nullptr);  // or Conclude would take the replies for its own
   const bool is_split = command.spec->routing.split != nullptr &&

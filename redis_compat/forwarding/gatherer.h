@@ -12,10 +12,6 @@
 
 namespace cloakroom {
 
-/// Called at a primary: whether the forwarding node has sent this command to all shards, which it
-/// signals by sending CLUSTER OWNERS just before it.
-[[nodiscard]] bool IsPartOfFanOut(ClientState& client, const Command& command);
-
 /// Sends a command or a transaction to several shards. A Gathering on the client's route collects
 /// the replies. In all functions, `muted` means that CLIENT REPLY has muted the client.
 class Gatherer {

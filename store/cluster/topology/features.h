@@ -91,6 +91,12 @@ enum class Feature : uint8_t {
 [[nodiscard]] inline bool AllSupport(const Topology& topology, Feature feature) {
   return NodeWithout(topology, feature) == nullptr;
 }
+[[nodiscard]] inline bool PrimariesSupport(const Topology& topology, Feature feature) {
+  return std::ranges::all_of(topology.shards, [&](const TopologyShard& shard) {
+    const TopologyNode* const primary = topology.Find(shard.primary);
+    return primary == nullptr || Supports(*primary, feature);
+  });
+}
 /// Fails with a message that starts with `what_needs` if a node lacks `feature`. nullptr succeeds.
 [[nodiscard]] inline Result<void> CheckSupport(const Topology* topology, Feature feature,
                                                std::string_view what_needs,

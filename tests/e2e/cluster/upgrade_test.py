@@ -162,6 +162,20 @@ class From060(SessionLimits):
                 nodes[0].insist("SESSION.CREATE", "web", user, "META", 1, "ip", "10.0.0.1")
             self.assertEqual(revoke(), len(users))
 
+    def test_old_node_rejects_a_reason_before_any_shard_has_revoked(self) -> None:
+        with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
+            nodes = self.grow(2, 0)
+        nodes[0].server.stop()
+        nodes[0].start()
+        wait_for(lambda: all(is_level(each, 2) for each in nodes))
+        old = nodes[1]
+        for revoke in (("SESSION.REVOKE", "web", "ana", "ALL"), ("SESSION.REVOKEALL", "web")):
+            for _ in range(20):
+                old.insist("SESSION.PUT", "web", os.urandom(16).hex(), "ana")
+            with self.assertRaisesRegex(ReplyError, "^ERR (unknown option 'REASON'|wrong number)"):
+                old.call(*revoke, "REASON", "leak")
+            self.assertEqual(old.call(*revoke), 20)
+
     def test_workers_rule_waits_until_the_last_old_node_is_upgraded(self) -> None:
         last, others = self.upgrade_all_but_one()
         rules = ("on", "nopass", "~*", "+@all")

@@ -196,6 +196,23 @@ class Cluster(ShardsCase):
         self.assertEqual(collections.Counter((line["client"], line["event"]) for line in lines),
                          expected)
 
+    @slow
+    def test_audit_log_records_a_block_once_after_shrinking_to_one_shard(self) -> None:
+        nodes = [Node() for _ in range(2)]
+        for node in nodes:
+            self.addCleanup(self.end, node)
+        nodes[0].start("--cluster-replicas", "0", "--audit-log", "audit.log")
+        self.create_cluster(nodes[0])
+        self.add(nodes[0], nodes[1:], "--audit-log", "audit.log")
+        wait_for(lambda: is_level(nodes[0], 2))
+        for number in range(12):
+            nodes[0].insist("SESSION.PUT", "web", f"application-made-id-{number:06}", "ana")
+        nodes[0].call("CLUSTER", "SET", "SHARDS", 1)
+        wait_for(lambda: all(is_level(node, 1) for node in nodes))
+        nodes[1].call("SESSION.BLOCK", "web", "bob")
+        lines = [line for node in nodes for line in lines_of(self.connect(node), node.folder)]
+        self.assertEqual([line["event"] for line in lines if line.get("user") == "bob"], ["block"])
+
 
 if __name__ == "__main__":
     unittest.main()
