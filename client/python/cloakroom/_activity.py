@@ -33,10 +33,19 @@ def passive(view: View) -> View:
 
 
 def activity_of(view: object, method: str) -> Activity:
-    """A class-based view can have the mark on its class, or on its handler for the HTTP method."""
-    view_class = getattr(view, "view_class", view)
-    handler = getattr(view_class, method.lower(), None)
-    is_marked = any(getattr(each, _MARK, False) is True for each in (view, view_class, handler))
+    """A class-based view can have the mark on its class, on a dispatcher, or on its handler for the
+    HTTP method. A ViewSet of Django REST framework maps the methods to actions."""
+    view_class = getattr(view, "view_class", None) or getattr(view, "cls", view)
+    name = method.lower()
+    if name == "head" and not hasattr(view_class, name):
+        name = "get"
+    if isinstance(actions := getattr(view, "actions", None), dict):
+        name = str(actions.get(name, name))
+    handler = getattr(view_class, name, None)
+    dispatchers = [vars(base).get(each) for base in getattr(view_class, "__mro__", ())
+                   for each in ("dispatch", "dispatch_request")]
+    is_marked = any(getattr(each, _MARK, False) is True
+                    for each in (view, view_class, handler, *dispatchers))
     return PASSIVE if is_marked else ORDINARY
 
 

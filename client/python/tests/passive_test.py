@@ -93,6 +93,39 @@ class DjangoTest(ClockCase, DjangoCase):
             self.assertEqual(send("/unread").status_code, 200)
             self.assertEqual(self.last_use(ANA.pk) > 500_000, is_used)
 
+    def test_passive_view_stays_so_for_head_in_a_subclass_and_as_an_action(self):
+        mark = method_decorator(cloakroom.django.passive)
+
+        class Plain(View):
+            def get(self, _):
+                return HttpResponse()
+
+        class Unread(Plain):
+            get = mark(Plain.get)
+
+        class Poll(Plain):
+            dispatch = mark(View.dispatch)
+
+        class Private(Poll):
+            def dispatch(self, request):
+                return super().dispatch(request)
+
+        class ViewSet:
+            list = mark(Plain.get)
+
+        def inbox(request):
+            return ViewSet().list(request)
+
+        inbox.cls, inbox.actions = ViewSet, {"get": "list"}  # as Django REST framework sets them
+        views = {"unread": Unread.as_view(), "private": Private.as_view(), "inbox": inbox}
+        settings.ROOT_URLCONF.urlpatterns[:0] = [path(*each) for each in views.items()]
+        self.log_in()
+        self.advance(600)
+        for name in views:
+            for send in (self.browser.get, self.browser.head):
+                self.assertEqual(send(f"/{name}").status_code, 200)
+                self.assertLess(self.last_use(ANA.pk), 500_000, name)
+
     def test_request_without_a_view_is_ordinary(self):
         self.log_in()
         self.advance(600)
