@@ -66,7 +66,12 @@ std::string CursorSuffix(const CommandContext& ctx, std::string_view ns, std::st
 /// Removes the suffix of a cursor. If the sessions have moved since, the list starts over.
 std::string_view PositionOf(const CommandContext& ctx, Args args, std::string_view cursor) {
   const size_t at = cursor.find('@');
-  if (at == std::string_view::npos) return cursor;
+  if (at == std::string_view::npos) {
+    // A node that asks all shards puts "shard:" before each position, even if there is only one.
+    const size_t colon = cursor.find(':');
+    if (colon == std::string_view::npos) return cursor;
+    return cursor.find(',') == std::string_view::npos ? cursor.substr(colon + 1) : "0";
+  }
   return cursor.substr(at) == CursorSuffix(ctx, args[1], args[2]) ? cursor.substr(0, at) : "0";
 }
 

@@ -179,8 +179,13 @@ TEST_F(SessionModuleTest, ListShowsNoTokensAndMarksTheCurrent) {
   const std::string page = h.Run("SESSION.LIST", "shop", "ana", "COUNT", "1");
   const std::string cursor = BulksIn(page).at(0);
   EXPECT_NE(cursor, "0");
-  EXPECT_EQ(BulksIn(h.Run("SESSION.LIST", "shop", "ana", "COUNT", "1", "CURSOR", cursor)).at(2),
-            handle);
+  const auto first_handle = [this](const std::string& from) {
+    return BulksIn(h.Run("SESSION.LIST", "shop", "ana", "COUNT", "1", "CURSOR", from)).at(2);
+  };
+  EXPECT_EQ(first_handle(cursor), handle);
+  // A client can have the cursor of a node that has asked all shards.
+  EXPECT_EQ(first_handle("0:" + cursor), handle);
+  EXPECT_EQ(first_handle("0:" + cursor + ",1:" + cursor), first_handle("0"));
   EXPECT_EQ(h.Run("SESSION.LIST", "nowhere", "ana"), "*2\r\n$1\r\n0\r\n*0\r\n");
 }
 
