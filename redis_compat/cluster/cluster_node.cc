@@ -135,7 +135,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
            .wind_down =
                [this] {
                  return logins_->cross_shard().WindDown(!rows_->is_awaited() &&
-                                                        !events_.has_polled_replies());
+                                                        !events_.has_unfinished_commands());
                },
            .recall_reads = [this] { return read_grants_->Recall(); },
            .may_take_over = [this](NodeId node) { return disks_->MayTakeOver(*topology(), node); },

@@ -87,8 +87,9 @@ class ClusterNode final : public ClusterControl {
     std::function<void()> scripts_flushed;
     /// Whether a script is running and has yielded to the event loop.
     std::function<bool()> is_busy;
-    /// Whether a reply waits for a Delivery::poll. A handover would lose that reply.
-    std::function<bool()> has_polled_replies;
+    /// Whether a reply waits for a Delivery::poll, or a command has yet to fetch the outcome of its
+    /// call to another shard. A handover would lose that reply.
+    std::function<bool()> has_unfinished_commands;
     /// Called with each kForecast message.
     std::function<void(NodeId from, std::string_view payload)> forecast;
     /// See ClusterMember::Events::change.

@@ -71,7 +71,12 @@ void ClusterHooks::Attach() {
                parts_.dispatcher.executor().scripts().engine().Flush();
            },
        .is_busy = [this] { return parts_.dispatcher.busy(); },
-       .has_polled_replies = [this] { return parts_.iteration.acks().HasPolledReplies(); },
+       .has_unfinished_commands =
+           [this] {
+             bool has_any = parts_.iteration.acks().HasPolledReplies();
+             parts_.clients.ForEach([&](ClientState& each) { has_any |= each.wait.has_call(); });
+             return has_any;
+           },
        .forecast =
            std::bind_front(&ShardForecast::Receive, &parts_.dispatcher.executor().forecast()),
        .change =
