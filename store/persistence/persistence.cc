@@ -166,6 +166,7 @@ Result<bool> Persistence::Rewind(uint64_t sequence) {
     log_.Stop([this](Result<void> result) {
       log_end_ = std::move(result);
       events_.changed();
+      if (stopped_) std::exchange(stopped_, {})(*log_end_);
     });
   }
   if (!log_end_) return false;
@@ -179,6 +180,16 @@ Result<bool> Persistence::Rewind(uint64_t sequence) {
   Log(LogLevel::kNotice, "{}", cut);
   TRY_VOID(Reload());
   return true;
+}
+
+void Persistence::Stop(std::function<void(Result<void> result)> done) {
+  // A log can be stopped only once, and Rewind has already done that.
+  if (!rewinding_)
+    log_.Stop(std::move(done));
+  else if (log_end_)
+    done(*log_end_);
+  else
+    stopped_ = std::move(done);
 }
 
 Result<void> Persistence::Reload() {

@@ -165,7 +165,7 @@ class Persistence {
   [[nodiscard]] const HistoryId& history() const { return directory_.history(); }
 
   /// Flushes and syncs the log, then calls `done`. Nothing may be committed after this call.
-  void Stop(std::function<void(Result<void> result)> done) { log_.Stop(std::move(done)); }
+  void Stop(std::function<void(Result<void> result)> done);
 
   [[nodiscard]] DiskWatch& disk_watch() { return disk_watch_; }
   [[nodiscard]] PersistenceStatus status() const;
@@ -202,6 +202,7 @@ class Persistence {
   bool started_ = false;
   bool state_given_ = false;
   std::optional<Result<void>> log_end_;  // during Rewind: the result of flushing the log
+  std::function<void(Result<void> result)> stopped_;  // a Stop that waits for `log_end_`
   bool keeps_old_ = false;  // a full resync is being received, and the old files are untouched
   bool rewinding_ = false;
 };

@@ -32,6 +32,21 @@ TEST_F(PersistenceTest, AnEmptyDirectoryIsAnEmptyState) {
   EXPECT_TRUE(node.Has("a"));
 }
 
+TEST_F(PersistenceTest, ShutdownCompletesAtEachStageOfARewind) {
+  for (const bool is_flushed : {false, true}) {
+    ASSERT_TRUE(node.Start());
+    const uint64_t kept = node.Put("a");
+    node.Put("b");
+    ASSERT_TRUE(node.persistence->CanRewind(kept));
+    ASSERT_EQ(node.persistence->Rewind(kept), false);
+    if (is_flushed) node.Pass(20);
+    int stops = 0;
+    node.persistence->Stop([&](const Result<void>& result) { stops += result ? 1 : 0; });
+    node.Pass(20);
+    EXPECT_EQ(stops, 1);
+  }
+}
+
 // The log may come from a server with more databases.
 TEST_F(PersistenceTest, ALogWithMoreDatabasesIsRefused) {
   node.databases = 2;
