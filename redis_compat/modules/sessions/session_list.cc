@@ -166,7 +166,7 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
     if (const Namespace* const ns = space.FindNamespace(args[1]))
       except.live = space.users().FindHandle(*ns, args[2], handle, ctx.now);
   }
-  if (options.except && !separated)
+  if (options.except && !separated && !others.IsRenewedElsewhere())
     except = FindNamed(ctx, args[1], args[2], *options.except, true);
   options.no_sync ? ApplyAckPolicy(ctx, args[1]) : WaitUntilFinal(ctx, args[1]);
   const size_t ended = options.all ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch,

@@ -479,6 +479,13 @@ Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns
   return IsLive(found) && found.view.user == user ? std::optional(found.key) : std::nullopt;
 }
 
+bool OtherShards::IsRenewedElsewhere() const {
+  const SessionSpace& sessions = ctx_.keys.sessions();
+  const std::optional<SessionKey> successor =
+      SuccessorSession(sessions, KeyOfToken(*options_.except), ctx_.now);
+  return successor && !sessions.Owns(successor->slot());
+}
+
 bool HoldForReuse(CommandContext& ctx, const decltype(Delivery::poll)& then) {
   ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr || cluster->logins() == nullptr || !cluster->serves() ||

@@ -86,6 +86,8 @@ class OtherShards {
   ///   errors  kVerbatim  PARTIAL or CROSSSLOT: the token's shard cannot be asked
   [[nodiscard]] Result<std::optional<SessionKey>> FindSeparated(std::string_view ns,
                                                                 std::string_view user);
+  /// Whether the EXCEPT token names a session that another shard spares. It is then no reuse here.
+  [[nodiscard]] bool IsRenewedElsewhere() const;
 
  private:
   enum class Step : uint8_t {

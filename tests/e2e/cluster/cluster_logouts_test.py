@@ -184,6 +184,7 @@ class TwoShards(LogoutsCase):
 
     def test_session_revoke_except_keeps_a_session_that_moves_to_another_shard(self):
         ns = next(NAMESPACES)
+        self.client.call("SESSION.POLICY", ns, "SET", "on-reuse", "revoke")
         old, new = self.id_at(0), self.id_at(1)
         for way in range(10):
             self.client.call("SESSION.PUT", ns, old, "ana")
