@@ -58,12 +58,14 @@ void OutlivePreset(Episode& episode) {
   const Words command = world.Any(commands);
   const RespValue reply = episode.Send(episode.client, command);
   if (!reply.ok() && !reply.Says("NOSESSION")) return;
-  episode.client.Insist({"SESSION.POLICY", episode.ns, "SET", "preset", "none"});
+  // This can fail for good, if a failover has lost the timeouts of the strict preset in one shard.
+  episode.Send(episode.client, {"SESSION.POLICY", episode.ns, "SET", "preset", "none"});
   episode.verify = [&episode, handles, name = command[0]] {
     const RespValue session =
         episode.client.Insist({"SESSION.READ", episode.ns, episode.user, handles[0]});
+    // A remembered session loses its fields when its token times out.
     episode.Expect(session.is_null() ||
-                       (name == "SESSION.UPDATE" && session["fields"]["role"].text == "guest"),
+                       (name == "SESSION.UPDATE" && session["fields"]["role"].text != "admin"),
                    "a laxer preset has undone {}: {}", name, session.Shown());
   };
 }
