@@ -182,14 +182,14 @@ def nodes_of(nodes: list[Node], shard: int | None) -> list[Node]:
 
 
 class ShardsCase(ClusterCase):
-    def grow(self, count: int, replicas: int) -> list[Node]:
+    def grow(self, count: int, replicas: int, *arguments: str) -> list[Node]:
         """A cluster with as many shards as the nodes are enough for."""
         nodes = [Node() for _ in range(count)]
         for node in nodes:
             self.addCleanup(self.end, node)
-        nodes[0].start("--cluster-replicas", str(replicas))
+        nodes[0].start("--cluster-replicas", str(replicas), *arguments)
         self.create_cluster(nodes[0])
-        self.add(nodes[0], nodes[1:])
+        self.add(nodes[0], nodes[1:], *arguments)
         wait_for(lambda: all(is_level(node, count // (replicas + 1)) for node in nodes))
         return nodes
 

@@ -133,12 +133,16 @@ class SessionLimits(SeveralShards):
 
 
 class From060(SessionLimits):
-    def test_revocations_with_a_reason_reach_an_old_primary(self) -> None:
+    def upgrade_first_of_two_shards(self) -> list[Node]:
         with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
             nodes = self.grow(2, 0)
         nodes[0].server.stop()
         nodes[0].start()
         wait_for(lambda: all(is_level(each, 2) for each in nodes))
+        return nodes
+
+    def test_revocations_with_a_reason_reach_an_old_primary(self) -> None:
+        nodes = self.upgrade_first_of_two_shards()
         call, users = self.connect(nodes[0]).call, ["REASON", *range(19)]
 
         def in_transaction(user):
@@ -163,11 +167,7 @@ class From060(SessionLimits):
             self.assertEqual(revoke(), len(users))
 
     def test_old_node_rejects_a_reason_before_any_shard_has_revoked(self) -> None:
-        with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
-            nodes = self.grow(2, 0)
-        nodes[0].server.stop()
-        nodes[0].start()
-        wait_for(lambda: all(is_level(each, 2) for each in nodes))
+        nodes = self.upgrade_first_of_two_shards()
         old = nodes[1]
         for revoke in (("SESSION.REVOKE", "web", "ana", "ALL"), ("SESSION.REVOKEALL", "web")):
             for _ in range(20):

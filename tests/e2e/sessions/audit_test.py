@@ -9,7 +9,7 @@ import pathlib
 import resource
 import unittest
 
-from clusters import Node, ShardsCase, is_level
+from clusters import ShardsCase, is_level
 from on_disk import InFolder, wait_for
 from replicas import info
 from resp import Connection, send_all
@@ -166,13 +166,7 @@ class OneServer(InFolder):
 class Cluster(ShardsCase):
     @slow
     def test_audit_log_records_each_cluster_event_once_with_the_original_client(self) -> None:
-        nodes = [Node() for _ in range(4)]
-        for node in nodes:
-            self.addCleanup(self.end, node)
-        nodes[0].start("--cluster-replicas", "1", "--audit-log", "audit.log")
-        self.create_cluster(nodes[0])
-        self.add(nodes[0], nodes[1:], "--audit-log", "audit.log")
-        wait_for(lambda: is_level(nodes[0], 2))
+        nodes = self.grow(4, 1, "--audit-log", "audit.log")
         expected: collections.Counter[tuple[str, str]] = collections.Counter()
         for number, node in enumerate(nodes):
             client = self.connect(node)
@@ -198,13 +192,7 @@ class Cluster(ShardsCase):
 
     @slow
     def test_audit_log_records_a_block_once_after_shrinking_to_one_shard(self) -> None:
-        nodes = [Node() for _ in range(2)]
-        for node in nodes:
-            self.addCleanup(self.end, node)
-        nodes[0].start("--cluster-replicas", "0", "--audit-log", "audit.log")
-        self.create_cluster(nodes[0])
-        self.add(nodes[0], nodes[1:], "--audit-log", "audit.log")
-        wait_for(lambda: is_level(nodes[0], 2))
+        nodes = self.grow(2, 0, "--audit-log", "audit.log")
         for number in range(12):
             nodes[0].insist("SESSION.PUT", "web", f"application-made-id-{number:06}", "ana")
         nodes[0].call("CLUSTER", "SET", "SHARDS", 1)

@@ -8,7 +8,7 @@ import typing
 import unittest
 
 from audit_test import lines_of
-from clusters import Node, ShardsCase, is_level
+from clusters import ShardsCase
 from on_disk import InFolder, wait_for
 from resp import Connection
 from slow import slow
@@ -218,13 +218,7 @@ class DeferredExtension(InFolder):
 class Cluster(ShardsCase):
     @slow
     def test_reasons_and_impersonations_reach_every_shard_once(self) -> None:
-        nodes = [Node() for _ in range(2)]
-        for node in nodes:
-            self.addCleanup(self.end, node)
-        nodes[0].start("--cluster-replicas", "0", "--audit-log", "audit.log")
-        self.create_cluster(nodes[0])
-        self.add(nodes[0], nodes[1:], "--audit-log", "audit.log")
-        wait_for(lambda: is_level(nodes[0], 2))
+        nodes = self.grow(2, 0, "--audit-log", "audit.log")
         client = self.connect(nodes[0])
         client.call("SESSION.POLICY", "web", "SET", "history", "1d")
         ids = [f"application-made-id-{number:04}" for number in range(17)]
