@@ -115,11 +115,13 @@ Result<std::string> RunSearch(Conversation& server, UserNames& names,
                               RevocationReason& reason, Dialog& dialog) {
   if (a.user == "") return Fail(Code::kInvalid, "USER is empty");
   TRY(incident::Retrier retrier, dialog.MakeRetrier(server));
-  for (std::optional<std::string>* const name : {&a.user, &a.conditions.acting_as}) {
-    if (!*name) continue;
-    TRY(const NamedUser user, names.FindAndTell(**name));
-    if (a.revokes) TRY_VOID(names.CheckIsLoggedOut(user));
-    *name = user.id;
+  if (a.user && !request.is_id) {
+    TRY(const NamedUser user, a.revokes ? names.FindToLogOut(*a.user) : names.FindAndTell(*a.user));
+    a.user = user.id;
+  }
+  if (a.conditions.acting_as) {
+    TRY(const NamedUser user, names.FindAndTell(*a.conditions.acting_as));
+    a.conditions.acting_as = user.id;
   }
   if (!a.user) WarnIfEmpty(server, request.ns, dialog);
   TRY(const auto filter, incident::SessionFilter::Parse(a.conditions));
@@ -167,6 +169,8 @@ int RunSessionsCommand(Conversation& server, const std::vector<std::string>& arg
   summary->add_option("--since", ranked_since, "Rank the logins from this time on; default: 1d")
       ->type_name("TIME");
   dialog.AddRetryOption(*summary);
+  revoke->add_flag("--id", request.is_id, "USER is an id: do not look it up");
+  revoke->footer("Without --id, it fails if USER has no session, history, block or record in NS.");
   revoke->add_option("--reason", reason.text, "Why, for the history and the audit log")
       ->type_name("TEXT");
   CLI::Option* const handles = revoke->add_option("--handle")

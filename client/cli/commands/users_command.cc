@@ -25,7 +25,9 @@ void AddBlockCommands(CLI::App& app, incident::BlockRequest& request, Dialog& di
     command->add_option("USER", request.name, "The id, email, username or label")->required();
     command->add_flag("--id", request.is_id, "USER is an id: do not look it up");
   }
-  block->footer("Sessions that act as the user remain. `sessions revoke --acting-as` ends them.");
+  block->footer(
+      "Without --id, it fails if USER has no session, history, block or record in NS.\n"
+      "Sessions that act as the user remain. `sessions revoke --acting-as` ends them.");
   add("blocked", "Print the blocked users of a namespace");
   const auto parse_span = [&request](const std::string& text) {
     const Result<TimeMs> span = incident::ParseTypedSpan(text);

@@ -16,20 +16,24 @@
 namespace cloakroom::incident {
 namespace {
 
-/// Resolves the id of the user to block. An ambiguous name is an error, because blocking the wrong
-/// id would leave the person able to log in.
-Result<std::string> IdToBlock(UserNames& names, const BlockRequest& request) {
+/// What is asked of a name that matches nobody.
+using UserCheck = Result<void> (UserNames::*)(const NamedUser& user);
+
+/// Resolves the id of the user to block or unblock. An ambiguous name is an error, because blocking
+/// the wrong id would leave the person able to log in.
+Result<std::string> IdOfUser(UserNames& names, const BlockRequest& request, UserCheck check) {
   if (request.is_id) return request.name;
   TRY(const NamedUser user, names.Find(request.name));
   if (user.field == "id") return user.id;
-  if (names.HasSessions(request.name)) {
+  if (names.HasSessions(request.name).value_or(false)) {
     if (!user.is_found()) return user.id;
     return Fail(Code::kInvalid,
                 "{0} has sessions, but is also the {1} of user {2}: give {2}, or {0} with --id",
                 request.name, user.field, user.id);
   }
-  if ((!user.refusal.empty() && LooksLikeEmail(request.name)) || !names.CheckIsLoggedOut(user))
-    return Fail(Code::kInvalid, "{}. Give the id, or add --id if this is one", names.Explain(user));
+  if (!user.refusal.empty() && LooksLikeEmail(request.name))
+    return names.Unknown(names.Explain(user));
+  TRY_VOID((names.*check)(user));
   names.Tell(user);
   return user.id;
 }
@@ -53,7 +57,7 @@ std::string DescribeReplacedBlock(const Result<ReplyTree>& block) {
 }  // namespace
 
 Result<std::string> BlockUser(Retrier& server, UserNames& names, const BlockRequest& request) {
-  TRY(const std::string id, IdToBlock(names, request));
+  TRY(const std::string id, IdOfUser(names, request, &UserNames::CheckIsKnown));
   Conversation::ArgList args = {"SESSION.BLOCK", request.ns, id};
   if (request.span_ms) args.insert(args.end(), {"FOR", std::to_string(*request.span_ms / 1000)});
   if (!request.reason.empty()) args.insert(args.end(), {"REASON", request.reason});
@@ -72,7 +76,7 @@ Result<std::string> UnblockUser(Retrier& server, UserNames& names, const BlockRe
   std::string id = request.name;
   TRY(ReplyTree lifted, server.Ask({"SESSION.UNBLOCK", request.ns, id}));
   if (lifted.Number() == 0 && !request.is_id) {
-    TRY(id, IdToBlock(names, request));
+    TRY(id, IdOfUser(names, request, &UserNames::CheckCanBeId));
     if (id != request.name) {
       TRY(lifted, server.Ask({"SESSION.UNBLOCK", request.ns, id}));
     }

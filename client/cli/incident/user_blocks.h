@@ -19,7 +19,8 @@ struct BlockRequest {
 
 /// `users block`, `unblock` and `blocked`. Each returns the text to print. `names` looks up users.
 ///   errors  see Retrier::Ask
-///           kInvalid  the name could mean two users, or is an email that cannot be looked up
+///           kInvalid   the name could mean two users
+///           kNotFound  the user to block is unknown, or an email cannot be resolved
 [[nodiscard]] Result<std::string> BlockUser(Retrier& server, UserNames& names,
                                             const BlockRequest& request);
 [[nodiscard]] Result<std::string> UnblockUser(Retrier& server, UserNames& names,

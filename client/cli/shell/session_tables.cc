@@ -127,14 +127,6 @@ Result<RevokedSessions> RevokeOfUser(Conversation& server, const SessionsRequest
   return RevokedSessions{reply.Number(), std::move(sessions)};
 }
 
-/// Whether the name is probably not an id. The server remembers the name of a revocation, which
-/// erasing the user would not reach, so such a name must be looked up first.
-bool IsEmailWithoutSessions(Conversation& server, const SessionsRequest& request) {
-  if (!LooksLikeEmail(request.user)) return false;
-  const Result<ReplyTree> sessions = AllSessions(server, request);
-  return sessions && sessions->elements.empty();
-}
-
 }  // namespace
 
 ReplyTree SessionAsMap(ReplyTree session) {
@@ -211,13 +203,15 @@ Result<std::string> ShowEndedSessions(Conversation& server, UserNames& names,
 Result<std::string> RevokeAndShowSessions(Conversation& server, UserNames& names,
                                           SessionsRequest request, RevocationReason& reason) {
   RevokedSessions revoked;
-  const bool tries_as_id = !IsEmailWithoutSessions(server, request);
+  // The server remembers the name of a revocation, so a name without sessions is looked up first.
+  // If they cannot be listed, only the revocation can tell whether the name is an id.
+  const Result<bool> is_id = request.is_id ? Result<bool>(true) : names.HasSessions(request.user);
+  const bool tries_as_id = is_id.value_or(true);
   if (tries_as_id) {
     TRY(revoked, RevokeOfUser(server, request, reason));
   }
-  if (revoked.count == 0) {
-    TRY(const NamedUser user, names.FindAndTell(request.user));
-    TRY_VOID(names.CheckIsLoggedOut(user));
+  if (revoked.count == 0 && !is_id.value_or(false)) {
+    TRY(const NamedUser user, names.FindToLogOut(request.user));
     if (std::exchange(request.user, user.id) != user.id || !tries_as_id) {
       TRY(revoked, RevokeOfUser(server, request, reason));
     }

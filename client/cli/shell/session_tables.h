@@ -13,6 +13,7 @@ namespace cloakroom {
 struct SessionsRequest {
   std::string ns;
   std::string user;
+  bool is_id = false;                // the user to revoke is not looked up
   std::vector<std::string> handles;  // the sessions to revoke; empty: all
   bool json = false;
 };
@@ -29,7 +30,7 @@ void AppendUseRows(const ReplyTree& session, size_t device_column, std::vector<T
 /// The subcommands of `cloakroom-cli sessions` for one user. Each returns the text to print. If the
 /// user has no sessions, each tries the id that `names` finds.
 ///   errors  see Conversation::Ask; a PARTIAL reply is an error
-///           kNotFound  a handle matches none of the user's sessions; see also CheckIsLoggedOut
+///           kNotFound  a handle matches none of the user's sessions; see also CheckIsKnown
 [[nodiscard]] Result<std::string> ShowLiveSessions(Conversation& server, UserNames& names,
                                                    SessionsRequest request);
 /// With JSON, `warn` is told if the list is cut.

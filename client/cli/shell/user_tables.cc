@@ -87,7 +87,7 @@ Result<std::string> ShowWithoutRecord(Conversation& server, const UsersRequest& 
     return Fail(Code::kNotFound, "there is no user {} in {}{}{}", request.id, request.ns,
                 block.is_aggregate() ? ", but that id is blocked " + DescribeBlock(block) : "",
                 caveat);
-  if (label.empty() && !block.is_aggregate() && !names.HasSessions(user.id))
+  if (label.empty() && !block.is_aggregate() && !names.HasSessions(user.id).value_or(false))
     return Fail(record.error().code, "{}; no session, label or block of {} was found in {}{}",
                 record.error().message, request.id, request.ns, caveat);
   ReplyTree map{
@@ -207,7 +207,7 @@ Result<std::string> EraseUserData(Conversation& server, const UsersRequest& requ
     return Fail(Code::kNotFound, "{} is the {} of user {}, who was not erased: give the id",
                 request.id, named->field, named->id);
   };
-  if (is_other && !names.HasSessions(request.id)) return give_id();
+  if (is_other && !names.HasSessions(request.id).value_or(false)) return give_id();
   TRY(const ReplyTree deleted, server.Ask({"USER.DELETE", request.ns, request.id}));
   for (int64_t left = 1; left > 0;) {
     const Result<ReplyTree> reply = server.Ask({"FRIEND.CLEAR", request.ns, request.id});

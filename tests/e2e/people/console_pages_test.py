@@ -237,9 +237,12 @@ class Pages(PagesCase):
         page.look(1200, 1400)
         page.shoot("console-history-cut")
         self.find("ghost", "No user")
-        for label in ("Open this id to block it", "Block user", "Block and log out"):
+        for label in ("Open this id to block it", "Block user"):
             page.click(label)
+        page.sees("No record, session or history in shop has the id")
+        page.click("Block and log out")
         page.sees("Until No end")
+        page.sees("nobody is blocked")
         page.click("← All users")
         page.until(lambda: page.texts("td .badge") == ["Blocked", "Logged in", "Logged out"], "all")
         self.check_looks("statuses")

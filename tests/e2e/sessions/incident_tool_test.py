@@ -45,7 +45,7 @@ class ToolCase(CliCase):
 class SearchTest(ToolCase):
     def test_users_block_shows_the_block_that_it_replaces(self) -> None:
         block = ("users", "block", "web", "mallory")
-        self.assertNotIn("replaces", self.run_tool(*block, "--reason", "fraud")[0])
+        self.assertNotIn("replaces", self.run_tool(*block, "--id", "--reason", "fraud")[0])
         self.assertRegex(self.run_tool(*block, "--for", "1h")[0], "replaces the permanent .*fraud")
 
     def test_sessions_list_applies_each_filter(self) -> None:
@@ -195,7 +195,8 @@ class NamesTest(ToolCase):
         self.assertIn("of ana in web", self.cli("sessions", "revoke", "web", "ana"))
         self.assertEqual(self.users_with(), ["1"])
 
-    def test_sessions_revoke_fails_for_an_unknown_email_unless_emails_are_user_ids(self) -> None:
+    def test_account_without_a_lookup_fails_for_an_email_unless_emails_are_user_ids(self) -> None:
+        self.call("ACL", "SETUSER", "default", "-session.blocked")
         self.assertIn("nobody matched", self.cli("sessions", "revoke", "web", "2"))
         self.assertIn("nobody matched", self.cli("sessions", "revoke", "web", "an@x.org", code=1))
         self.call("SESSION.CREATE", "blog", "bob@x.org")
@@ -227,7 +228,8 @@ class NamesTest(ToolCase):
         self.assertAlmostEqual(block["until"] - block["since"], 7_200_000, delta=1000)
         self.assertEqual(self.result("users", "blocked", "web"), [block])
         self.assertRegex(self.cli("users", "show", "web", "1"), rf"until {DATE}: spam\\x1b\n")
-        self.assertIn("nobody matched", self.cli("users", "block", "web", "10"))
+        self.assertIn("nobody matched", self.cli("users", "block", "web", "10", code=1))
+        self.cli("users", "block", "web", "10", "--id")
         self.assertRegex(self.cli("users", "blocked", "web"), r"\n1 .*spam\\x1b\n10 .*\n2 blocked")
         self.assertIn("Unblocked 1 in web", self.cli("users", "unblock", "web", "ana"))
         self.create("1")
@@ -302,7 +304,7 @@ class AuditTest(ToolCase):
         path = self.home / "audit.log"
         server = self.enterContext(servers.cloakroom("--audit-log", path, "--appendonly", "no"))
         self.tool = [CLI, "-p", str(server.port)]
-        self.cli(lines='SESSION.CREATE web "\\xff\\x1b x=1"\nusers block web bob\n')
+        self.cli(lines='SESSION.CREATE web "\\xff\\x1b x=1"\nusers block web --id bob\n')
         wait_for(lambda: path.read_bytes().count(b"\n") == 2)
         self.assertRegex(self.cli("audit", str(path), "--user", "\udcff\x1b x=1"),
                          rf'\A{DATE}  login +namespace=web user="\\xff\\x1b x=1" handle=.*\n\Z')

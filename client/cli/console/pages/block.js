@@ -18,6 +18,18 @@ export const blockOf = async ({ ns, id }) =>
   await mayIn(ns, 'seeBlocks') ? attempt('SESSION.BLOCKED', ns, 'USER', id) : undefined;
 
 /**
+ * Warns if the id has no record, session or history, as far as the account can tell.
+ * @param {User} user
+ */
+async function unknownNotice({ ns, id }) {
+  const [record, live, ended] = await Promise.all([attempt('USER.ID', ns, 'id', id),
+    attempt('SESSION.LIST', ns, id), attempt('SESSION.ENDED', ns, id)]);
+  return record === null && live[1]?.length === 0 && ended.length === 0 && h('p.notice.warn',
+    'No record, session or history in ', h('bdi', ns), ' has the id “', h('bdi', id), '”. ',
+    'If this is a name or an email, and not the id that the application uses, nobody is blocked.');
+}
+
+/**
  * Returns the seconds left until a time, rounded up. Uses the server's clock if the account may
  * read it.
  * @param {number} until
@@ -115,9 +127,10 @@ export function accessCard(user, loaded, sessionsEnded) {
   /** @param {string} text */
   const success = text => make('p.notice.good', { role: 'status' }, text);
   /** @param {Fields | undefined} shown */
-  function edit(shown) {
+  async function edit(shown) {
+    const unknown = !shown && await unknownNotice(user);
     const title = shown ? 'Change this block' : 'Block this user';
-    place.replaceChildren(card(title, null, blockForm(shown, show, async values => {
+    place.replaceChildren(card(title, null, unknown, blockForm(shown, show, async values => {
       // SESSION.BLOCK replaces any block, including one that was set after the page was loaded.
       const current = await blockOf(user);
       if (current instanceof Error) {
@@ -135,7 +148,8 @@ export function accessCard(user, loaded, sessionsEnded) {
           : `Failed: the user may still be able to log in. Try again. ${reply.message}`);
       }
       sessionsEnded();
-      await report(success(`The user is blocked. Ended ${count(reply, 'session')}.`));
+      await report(unknown && reply === 0 ? unknown
+        : success(`The user is blocked. Ended ${count(reply, 'session')}.`));
     })));
     place.querySelector('input')?.focus();
   }
