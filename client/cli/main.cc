@@ -91,15 +91,15 @@ struct TlsArguments {
                             const char* help) {
       return app.add_option(name, to, help)->type_name(value)->group("TLS");
     };
-    details = {add("--cacert", "FILE", options.ca_file,
-                   "CA certificates to trust, for any name without --sni; default: the system's"),
-               add("--cacertdir", "DIR", options.ca_folder, "A directory of CA certificates"),
-               add("--cert", "FILE", options.cert_file, "The client certificate"),
-               add("--key", "FILE", options.key_file, "The private key of the client certificate"),
-               add("--sni", "NAME", options.server_name,
-                   "The name that the server's certificate must have"),
-               app.add_flag("--insecure", insecure, "Do not check the server's certificate")
-                   ->group("TLS")};
+    details = {
+        add("--cacert", "FILE", options.ca_file, "CA certificates to trust; default: the system's"),
+        add("--cacertdir", "DIR", options.ca_folder, "A directory of CA certificates"),
+        add("--cert", "FILE", options.cert_file, "The client certificate"),
+        add("--key", "FILE", options.key_file, "The private key of the client certificate"),
+        add("--sni", "NAME", options.server_name,
+            "The name that the server's certificate must have; default: the host"),
+        app.add_flag("--insecure", insecure, "Do not check the server's certificate")
+            ->group("TLS")};
   }
 
   void ThrowIfUnused() const {
@@ -107,14 +107,12 @@ struct TlsArguments {
       if (!on && option->count() > 0) throw CLI::RequiresError(option->get_name(), "--tls");
   }
 
-  /// With a private CA, the host name is not verified by default: certificates made for Redis often
-  /// contain none, because redis-cli does not check it. With the system's CAs, which sign for
-  /// anyone, it must be verified.
   [[nodiscard]] std::optional<TlsOptions> Chosen() const {
     if (!on) return std::nullopt;
     TlsOptions chosen = options;
-    const bool own = !options.ca_file.empty() || !options.ca_folder.empty();
-    if (own && options.server_name.empty()) chosen.check = TlsOptions::Check::kAuthority;
+    chosen.name_advice =
+        "Connect to one of its names, give one with --sni NAME, or turn off all checks with "
+        "--insecure";
     if (insecure) chosen.check = TlsOptions::Check::kNothing;
     if (const char* password = std::getenv("CLOAKROOM_KEY_PASS")) chosen.key_password = password;
     return chosen;

@@ -9,9 +9,10 @@ if(NOT TARGET tl::expected)
   find_package(tl-expected REQUIRED)
 endif()
 add_library(cloakroom_client STATIC
-            dialer.cc link.cc row_client.cc session_client.cc reply_parsers.cc tls_socket.cc)
+            dialer.cc link.cc name_check.cc row_client.cc session_client.cc reply_parsers.cc
+            tls_socket.cc)
 # The session and row clients have names that the store has too, so cloakroom-cli must not link them.
-set_source_files_properties(dialer.cc link.cc tls_socket.cc PROPERTIES UNITY_GROUP link)
+set_source_files_properties(dialer.cc link.cc name_check.cc tls_socket.cc PROPERTIES UNITY_GROUP link)
 set_source_files_properties(row_client.cc session_client.cc reply_parsers.cc
                             PROPERTIES UNITY_GROUP clients)
 add_library(cloakroom::client ALIAS cloakroom_client)

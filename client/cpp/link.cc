@@ -305,6 +305,8 @@ Result<size_t> Link::Read(std::span<char> out) {
   return Lose(saw_eof_ ? "Server closed the connection" : SocketError());
 }
 
+std::string Link::verified_name() const { return tls_ != nullptr ? tls_->verified_name() : ""; }
+
 void Link::FreeTls::operator()(TlsSocket* tls) const { delete tls; }
 
 /// Marks the connection as lost, so that a late reply is not mistaken for the reply to the next

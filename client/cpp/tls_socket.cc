@@ -1,12 +1,12 @@
 #include "client/cpp/tls_socket.h"
 
-#include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
 #include <cerrno>
 #include <cstring>
 
+#include "client/cpp/name_check.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
@@ -77,12 +77,6 @@ Result<SettingsPtr> SettingsOf(const TlsOptions& options) {
   return owned;
 }
 
-bool IsNumeric(const std::string& host) {
-  in6_addr address{};
-  return inet_pton(AF_INET, host.c_str(), &address) == 1 ||
-         inet_pton(AF_INET6, host.c_str(), &address) == 1;
-}
-
 /// Repeats `call` while signals interrupt it, and returns its result.
 template <typename Call>
 int Uninterrupted(const SSL* connection, Call call) {
@@ -108,13 +102,13 @@ Result<std::unique_ptr<TlsSocket>> TlsSocket::Open(int fd, const std::string& ho
   SSL* const connection = self->connection_.get();
   if (connection == nullptr || SSL_set_fd(connection, fd) != 1)
     return Fail(Code::kUnavailable, "{}", TakeError());
-  const std::string& name = options.server_name.empty() ? host : options.server_name;
-  if (!IsNumeric(name)) SSL_set_tlsext_host_name(connection, name.c_str());
-  if (options.check == TlsOptions::Check::kAuthorityAndName &&
-      (name.empty() || SSL_set1_host(connection, name.c_str()) != 1))
-    return Fail(Code::kInvalid, "'{}' is not a valid server name", name);
+  NameCheck names(connection, host, options);
+  TRY_VOID(names.Install());
   const int result = Uninterrupted(connection, [&] { return SSL_connect(connection); });
-  if (result == 1) return self;
+  if (result == 1) {
+    self->verified_name_ = names.accepted();
+    return self;
+  }
   if (SSL_get_error(connection, result) == SSL_ERROR_WANT_READ)
     return Fail(Code::kUnavailable,
                 "TLS handshake failed: the server has not answered in time. Is this its TLS port?");
@@ -122,8 +116,8 @@ Result<std::unique_ptr<TlsSocket>> TlsSocket::Open(int fd, const std::string& ho
   const long verdict = SSL_get_verify_result(connection);
   if (verdict == X509_V_OK || options.check == TlsOptions::Check::kNothing)
     return Fail(Code::kUnavailable, "TLS handshake failed: {}", error.message);
-  return Fail(Code::kUnavailable, "the server's certificate is refused: {}",
-              X509_verify_cert_error_string(verdict));
+  return Fail(Code::kUnavailable, "the server's certificate is refused: {}{}",
+              X509_verify_cert_error_string(verdict), names.Explanation());
 }
 
 tl::unexpected<Error> TlsSocket::Failed(int result) const {

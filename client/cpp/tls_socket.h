@@ -19,7 +19,8 @@ class TlsSocket {
   /// Performs the handshake over `fd`, which must be connected to `host` and outlive the
   /// result. The socket's timeouts apply.
   ///   errors  kInvalid      a file in `options` is unusable; the message names it
-  ///           kUnavailable  the handshake failed
+  ///           kUnavailable  the handshake failed. For a wrong name, the message has "hostname
+  ///                         mismatch" or "IP address mismatch", and the certificate's names
   [[nodiscard]] static Result<std::unique_ptr<TlsSocket>> Open(int fd, const std::string& host,
                                                                const TlsOptions& options);
 
@@ -30,6 +31,9 @@ class TlsSocket {
   ///   errors  kUnavailable  the connection broke, timed out, or was closed by the server
   [[nodiscard]] Result<size_t> Read(std::span<char> out);
 
+  /// See Link::verified_name.
+  [[nodiscard]] const std::string& verified_name() const { return verified_name_; }
+
  private:
   struct FreeConnection {
     void operator()(ssl_st* connection) const;
@@ -37,6 +41,7 @@ class TlsSocket {
   [[nodiscard]] tl::unexpected<Error> Failed(int result) const;
 
   std::unique_ptr<ssl_st, FreeConnection> connection_;
+  std::string verified_name_;
 };
 
 }  // namespace cloakroom

@@ -47,8 +47,10 @@ using Stage = std::function<Result<std::string>(const ClusterScan&)>;
 
 std::string AddressOf(const Endpoint& node) { return fmt::format("{}:{}", node.host, node.port); }
 
-/// Whether a node refuses the login or the command, so that waiting is unlikely to help.
+/// Whether a node refuses the login or the command, or has a certificate for another name, so that
+/// waiting is unlikely to help.
 bool IsDenial(const Error& error) {
+  if (IsWrongName(error)) return true;
   constexpr std::string_view kSigns[] = {"WRONGPASS", "NOAUTH",   "NOPERM",
                                          "DENIED",    "ERR AUTH", kClusterDisabled};
   return error.code == Code::kVerbatim &&
@@ -101,7 +103,7 @@ Result<ClusterScan> ScanCluster(const std::vector<Endpoint>& nodes) {
       if (report.error().code == Code::kInvalid) return tl::unexpected(report.error());
       if (const std::string& why = report.error().message;
           denial.empty() && IsDenial(report.error()))
-        denial = why.starts_with(node.Address()) ? why : node.Address() + ": " + why;
+        denial = why.find(node.Address()) != why.npos ? why : node.Address() + ": " + why;
       scan.trouble = fmt::format("{} does not answer: {}", AddressOf(node), report.error().message);
       continue;
     }

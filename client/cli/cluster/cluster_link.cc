@@ -3,11 +3,9 @@
 namespace cloakroom {
 
 // TLS connections use cluster-client-port, which has TLS even if the node's main port does not.
-Endpoint EndpointOf(const ClusterReport::Node& node, Endpoint known) {
-  known.host = node.host;
-  known.port = known.tls && node.client_port != 0 ? node.client_port : node.port;
-  known.socket.clear();
-  return known;
+Endpoint EndpointOf(const ClusterReport::Node& node, const Endpoint& known) {
+  return DiscoveredEndpoint(known, node.host,
+                            known.tls && node.client_port != 0 ? node.client_port : node.port);
 }
 
 Result<ClusterReport> AskReport(Link& link) {

@@ -5,8 +5,8 @@
 
 namespace cloakroom {
 
-/// Returns the endpoint of `node`, with the credentials and TLS options from `known`.
-[[nodiscard]] Endpoint EndpointOf(const ClusterReport::Node& node, Endpoint known);
+/// Returns the DiscoveredEndpoint of `node`.
+[[nodiscard]] Endpoint EndpointOf(const ClusterReport::Node& node, const Endpoint& known);
 /// Fetches and parses the node's CLUSTER STATUS.
 [[nodiscard]] Result<ClusterReport> AskReport(Link& link);
 /// Connects to `node` only to fetch its CLUSTER STATUS.

@@ -19,7 +19,10 @@ Result<void> CheckNoOldPrimary(const Endpoint& endpoint, const ClusterReport& re
     if (node.IsStandby() || node.role == "witness") continue;
     Endpoint there = EndpointOf(node, endpoint);
     there.timeout = std::chrono::seconds(1);
-    const ClusterReport its = ReportOf(there).value_or(ClusterReport());
+    const Result<ClusterReport> answer = ReportOf(there);
+    if (!answer && IsWrongName(answer.error()))
+      return Fail(Code::kUnavailable, "the old region may be running: {}", answer.error().message);
+    const ClusterReport its = answer.value_or(ClusterReport());
     const ClusterReport::Node* const self = its.Find(its.self);
     if (its.cluster == report.cluster && self != nullptr && self->role == "primary")
       return Fail(Code::kUnavailable,

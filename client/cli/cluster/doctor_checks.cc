@@ -110,9 +110,6 @@ class NodeExam {
       CheckCluster(*report);
       return *std::move(report);
     }
-    // The certificate must match a loopback address only if the server listens on no other address.
-    if (!IsLoopbackOnly(endpoint.host) || IsLoopbackOnly(fields_["bind"]))
-      CheckName(endpoint, endpoint.host);
     if (report.error().message.ends_with(kClusterDisabled))
       CheckSingleServer(*link);
     else
@@ -209,13 +206,15 @@ class NodeExam {
     }
   }
 
-  /// Connects with hostname verification, which cloakroom-cli skips by default.
+  /// Checks that the certificate has the name that the node announces, to which cluster-aware
+  /// clients connect. The tool itself also accepts the name that it was given.
   void CheckName(Endpoint endpoint, const std::string& host) {
-    if (!endpoint.tls || !endpoint.socket.empty() ||
-        endpoint.tls->check != TlsOptions::Check::kAuthority || has_address_warning_)
+    if (!endpoint.tls || !endpoint.socket.empty() || !endpoint.tls->server_name.empty() ||
+        endpoint.tls->check != TlsOptions::Check::kAuthorityAndName || has_address_warning_)
       return;
-    endpoint.tls->check = TlsOptions::Check::kAuthorityAndName;
     endpoint.tls->server_name = host;
+    endpoint.tls->other_name.clear();
+    endpoint.tls->name_advice.clear();
     if (const Result<Link> link = Link::Connect(endpoint); !link)
       Add("tls",
           fmt::format("Clients that verify the certificate for {} fail: {}", host,

@@ -103,12 +103,8 @@ Result<std::string> Add(const Endpoint& endpoint, const std::string& address) {
   TRY(const ClusterReport report, AskReport(member));
   const ClusterReport::Node* const self = report.Find(report.self);
   if (report.cluster.empty() || self == nullptr) return NotInCluster(endpoint, report);
-  Endpoint joins = endpoint;
-  joins.host = split->host;
-  joins.port = split->port;
-  joins.socket.clear();
   const auto joined = CallWithProgress(
-      joins,
+      DiscoveredEndpoint(endpoint, std::string(split->host), split->port),
       {"CLUSTER", "MEET", self->host, std::to_string(self->port), std::to_string(self->link_port)});
   if (!joined) {
     const std::string& why = joined.error().message;
@@ -192,6 +188,9 @@ Result<std::string> Recover(const Endpoint& endpoint) {
     if (report.shards.size() > 1) break;
     if (self == nullptr || node.id == report.self || node.role == "witness") continue;
     const Result<ClusterReport> its_report = ReportOf(EndpointOf(node, endpoint));
+    if (!its_report && IsWrongName(its_report.error()))
+      return Fail(Code::kUnavailable, "{} may have newer data: {}", NameOf(node),
+                  its_report.error().message);
     const ClusterReport::Node* const its_self =
         its_report ? its_report->Find(its_report->self) : nullptr;
     if (its_self == nullptr) {

@@ -78,7 +78,8 @@ Result<Endpoint> SourceOf(const std::string& address, TlsOptions tls) {
   if (password != nullptr && source.password.empty()) source.password = password;
   if (!url->tls && !(tls.ca_file.empty() && tls.cert_file.empty() && tls.server_name.empty()))
     return Fail(Code::kInvalid, "certificates of the source need an address with rediss://");
-  if (!tls.ca_file.empty() && tls.server_name.empty()) tls.check = TlsOptions::Check::kAuthority;
+  tls.name_advice =
+      "Give one of its names with --source-sni NAME, or accept any with --source-any-name";
   if (const char* const secret = std::getenv("CLOAKROOM_KEY_PASS")) tls.key_password = secret;
   if (url->tls) source.tls = std::move(tls);
   return source;
@@ -101,22 +102,18 @@ Result<copy_in::TargetView> ViewOfTarget(std::string_view status) {
   return view;
 }
 
-/// Warns if the options with this `prefix` accept a certificate without checking its name.
-void WarnOfUncheckedName(const Endpoint& endpoint, std::string_view side, std::string_view prefix) {
-  if (!endpoint.tls || endpoint.tls->check == TlsOptions::Check::kAuthorityAndName) return;
-  if (endpoint.tls->check == TlsOptions::Check::kNothing)
-    fmt::print(stderr, "Warning: with --insecure, the {}'s certificate is not checked.\n", side);
-  else
+void WarnOfUncheckedCertificates(const copy_in::Options& options) {
+  if (options.source.tls && options.source.tls->check == TlsOptions::Check::kAuthority)
     fmt::print(stderr,
-               "Warning: with {1}cacert, the name in the {0}'s certificate is not checked. Add "
-               "{1}sni NAME to check it.\n",
-               side, prefix);
+               "Warning: with --source-any-name, the name in the source's certificate is not "
+               "checked.\n");
+  if (options.target.tls && options.target.tls->check == TlsOptions::Check::kNothing)
+    fmt::print(stderr, "Warning: with --insecure, the target's certificate is not checked.\n");
 }
 
 Result<void> CopyIn(copy_in::Options& options, bool finish,
                     Result<void> (*run)(const copy_in::Options&)) {
-  WarnOfUncheckedName(options.source, "source", "--source-");
-  WarnOfUncheckedName(options.target, "target", "--");
+  WarnOfUncheckedCertificates(options);
   Progress progress(run == copy_in::Run ? "the copy" : "the check");
   logged_to = &progress;
   SetLogLevel(LogLevel::kWarning);
@@ -140,13 +137,16 @@ Result<void> CopyIn(copy_in::Options& options, bool finish,
 }
 
 void AddTlsOptions(CLI::App& app, TlsOptions& tls) {
-  app.add_option(
-         "--source-cacert", tls.ca_file,
-         "CA certificates to trust, for any name without --source-sni; default: the system's")
-      ->type_name("FILE");
+  auto* const authority = app.add_option("--source-cacert", tls.ca_file,
+                                         "CA certificates to trust; default: the system's")
+                              ->type_name("FILE");
   app.add_option("--source-sni", tls.server_name,
-                 "The name that the certificates of all source nodes must have")
+                 "The name that the source's certificate must have; default: the host")
       ->type_name("NAME");
+  app.add_flag_callback(
+         "--source-any-name", [&tls] { tls.check = TlsOptions::Check::kAuthority; },
+         "Accept any certificate that a CA of --source-cacert has signed")
+      ->needs(authority);
   auto* const cert =
       app.add_option("--source-cert", tls.cert_file, "The client certificate for the source")
           ->type_name("FILE");
@@ -238,9 +238,6 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& a
                                                  : copy_in::Run);
   if (done) return 0;
   fmt::print(stderr, "cloakroom-cli: {}\n", done.error().message);
-  if (options.source.tls && done.error().message.find(" mismatch") != std::string::npos)
-    fmt::print(stderr,
-               "If the source's certificate has another name, give it with --source-sni.\n");
   return kNotArrived;
 }
 

@@ -14,6 +14,23 @@ Result<std::string> AskNode(Link& link, const std::vector<std::string>& args) {
   return TextOf(link.Call(args));
 }
 
+Endpoint DiscoveredEndpoint(Endpoint known, const std::string& host, int port) {
+  // `known` may be discovered too. Its own name must not pass for the next node.
+  if (known.tls && !known.tls->server_name.empty())
+    known.tls->other_name = host;
+  else if (known.tls && known.tls->other_name.empty())
+    known.tls->other_name = known.host;
+  known.host = host;
+  known.port = port;
+  known.socket.clear();
+  return known;
+}
+
+bool IsWrongName(const Error& error) {
+  return error.message.find("refused: hostname mismatch") != std::string::npos ||
+         error.message.find("refused: IP address mismatch") != std::string::npos;
+}
+
 Result<Link> OpenForPipelining(Endpoint endpoint) {
   if (endpoint.timeout.count() == 0) endpoint.timeout = std::chrono::minutes(1);
   TRY(Link link, Link::Connect(endpoint));

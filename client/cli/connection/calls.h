@@ -24,6 +24,12 @@ namespace cloakroom {
 /// Sends a command and returns the text of its reply.
 [[nodiscard]] Result<std::string> AskNode(Link& link, const std::vector<std::string>& args);
 
+/// Returns the endpoint of a node that the server at `known` has named, with the same account and
+/// TLS options. Its certificate may have its own name, or the one that the operator gave.
+[[nodiscard]] Endpoint DiscoveredEndpoint(Endpoint known, const std::string& host, int port);
+/// Whether a server is running, but its certificate was refused for its name.
+[[nodiscard]] bool IsWrongName(const Error& error);
+
 /// Connects and authenticates for Link::Pipeline, always with database 0 and a timeout.
 ///   errors  see Link::Open; kInvalid if the peer does not speak RESP
 [[nodiscard]] Result<Link> OpenForPipelining(Endpoint endpoint);

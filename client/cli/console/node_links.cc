@@ -66,12 +66,11 @@ struct NodeLinks::Exchange {
     const std::string address(moved.substr(moved.rfind(' ') + 1));
     if (!owners.contains(address)) {
       const size_t colon = address.rfind(':');
-      Endpoint owner = node->endpoint_;
-      owner.socket.clear();
-      owner.host = address.substr(0, colon);
-      if (!absl::SimpleAtoi(address.substr(colon + 1), &owner.port))
+      int port = 0;
+      if (!absl::SimpleAtoi(address.substr(colon + 1), &port))
         return Fail(Code::kUnavailable, "'{}' has no port", moved);
-      TRY(Link opened, Link::Open(owner));
+      TRY(Link opened,
+          Link::Open(DiscoveredEndpoint(node->endpoint_, address.substr(0, colon), port)));
       TRY_VOID(LogIn(opened));
       owners.emplace(address, std::move(opened));
     }

@@ -50,30 +50,17 @@ Result<ReplyPtr> Peer::SelectNow(uint32_t db) {
   return reply;
 }
 
-/// Connects, and remembers under which of its two names the server's certificate was accepted.
-Result<Link> Peer::Open() {
-  Result<Link> first = OpenForPipelining(endpoint_);
-  if (first || options_.other_name.empty() ||
-      first.error().message.find("certificate is refused") == std::string::npos)
-    return first;
-  Endpoint other = endpoint_;
-  other.tls->server_name = options_.other_name;
-  Result<Link> second = OpenForPipelining(other);
-  if (!second) return first;
-  options_.other_name = std::exchange(endpoint_, other).tls->server_name;
-  return second;
-}
-
 Result<void> Peer::Flush() {
   if (queued_.empty()) return {};
   if (!link_) {
-    Result<Link> opened = Open();
+    Result<Link> opened = OpenForPipelining(endpoint_);
     if (!opened) {
       Reset();
       failed_ = true;
       return tl::unexpected(opened.error());
     }
     link_ = *std::move(opened);
+    verified_name_ = link_->verified_name();
     if (options_.no_touch) {  // servers before Redis 7.2 reply with an error, which does no harm
       const auto told = link_->Call(std::vector<std::string>{"CLIENT", "NO-TOUCH", "ON"});
       if (!told) return Lose(told.error());

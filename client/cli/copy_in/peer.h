@@ -23,13 +23,11 @@ using ArgList = std::vector<std::string_view>;
 class Peer {
  public:
   struct Options {
-    bool no_touch = false;     // ask the server not to count reads as uses of a key
-    std::string other_name{};  // a second name that the server's certificate may have
+    bool no_touch = false;  // ask the server not to count reads as uses of a key
   };
 
   explicit Peer(Endpoint endpoint) : endpoint_(std::move(endpoint)) {}
-  Peer(Endpoint endpoint, Options options)
-      : endpoint_(std::move(endpoint)), options_(std::move(options)) {}
+  Peer(Endpoint endpoint, Options options) : endpoint_(std::move(endpoint)), options_(options) {}
 
   /// Queues a command. Read its reply with Next or Take.
   void Add(const ArgList& args);
@@ -63,13 +61,14 @@ class Peer {
 
   [[nodiscard]] const Endpoint& endpoint() const { return endpoint_; }
   [[nodiscard]] std::string name() const { return endpoint_.Address(); }
+  /// Link::verified_name of the latest connection.
+  [[nodiscard]] const std::string& verified_name() const { return verified_name_; }
   /// Whether the server has ever failed or sent an error reply.
   [[nodiscard]] bool failed() const { return failed_; }
   /// Whether a connection was lost with commands in flight since the last call.
   [[nodiscard]] bool TakeBroken() { return std::exchange(broken_, false); }
 
  private:
-  [[nodiscard]] Result<Link> Open();
   [[nodiscard]] Result<ReplyPtr> Read();
   [[nodiscard]] tl::unexpected<Error> Lose(const Error& error);
   void Reset();
@@ -77,6 +76,7 @@ class Peer {
   Endpoint endpoint_;
   Options options_;
   std::optional<Link> link_;
+  std::string verified_name_;
   std::string queued_;
   std::deque<bool> owed_;  // per pending reply: whether AddQuiet sent the command
   size_t unsent_ = 0;      // how many unanswered commands are still in `queued_`

@@ -20,30 +20,19 @@ constexpr int kRedirectsMax = 5;
 constexpr uint32_t kProbedDatabasesMax = 1024;
 constexpr uint32_t kNoDatabase = INT32_MAX;
 
-bool IsIpAddress(std::string_view host) {
-  return host.find_first_not_of("0123456789.") == host.npos || host.find(':') != host.npos;
-}
-
 }  // namespace
 
 Source::Source(const Endpoint& endpoint)
     : endpoint_(endpoint), known_{{endpoint.host, static_cast<uint16_t>(endpoint.port)}} {}
 
-// A hosted cluster announces IP addresses, but has one certificate for the name that the user gave.
-// Elsewhere, each node's certificate has the node's own name or address.
 Peer& Source::PeerAt(const PeerAddress& address) {
   const AddressKey key{address.host, address.port};
   if (const auto found = peers_.find(key); found != peers_.end()) return found->second;
-  Endpoint endpoint = endpoint_;
-  endpoint.host = address.host;
-  endpoint.port = address.port;
-  Peer::Options options{.no_touch = true};
-  if (endpoint.tls && endpoint.tls->server_name.empty() && address.host != endpoint_.host) {
-    endpoint.tls->server_name = address.host;
-    options.other_name = endpoint_.host;
-    if (IsIpAddress(address.host)) std::swap(endpoint.tls->server_name, options.other_name);
-  }
-  return peers_.try_emplace(key, std::move(endpoint), std::move(options)).first->second;
+  const bool is_given = address.host == endpoint_.host && address.port == endpoint_.port;
+  Endpoint endpoint =
+      is_given ? endpoint_ : DiscoveredEndpoint(endpoint_, address.host, address.port);
+  return peers_.try_emplace(key, std::move(endpoint), Peer::Options{.no_touch = true})
+      .first->second;
 }
 
 Peer& Source::OwnerOf(std::string_view key) { return *owners_[SlotOf(key)]; }

@@ -69,7 +69,9 @@ bool Streams::Follow(Source& source) {
     auto network =
         std::make_unique<TlsNetwork>(plain_, tls_layer_, [this, &peer = source.PeerAt(primary)] {
           if (!tls_) return TlsNetwork::Choice{};
-          return TlsNetwork::Choice{&*tls_, TlsSide::kClient, peer.endpoint().tls->server_name};
+          const std::string& name = peer.verified_name();
+          return TlsNetwork::Choice{&*tls_, TlsSide::kClient,
+                                    name.empty() ? peer.endpoint().tls->server_name : name};
         });
     auto link = std::make_unique<FollowerLink>(clock_, loop_, *network, changes_, options,
                                                FollowerLink::Events());

@@ -61,11 +61,7 @@ Result<void> Target::DiscoverNodes() {
 }
 
 Endpoint Target::EndpointOf(const TargetView::Node& node) const {
-  Endpoint endpoint = first_;
-  endpoint.socket.clear();
-  endpoint.host = node.host;
-  endpoint.port = node.port;
-  return endpoint;
+  return DiscoveredEndpoint(first_, node.host, node.port);
 }
 
 Target::DataNode Target::ReadDataNode(const TargetView::Node& node) {

@@ -117,7 +117,10 @@ class HostedCertificateTest(TlsCase):
         own_ca = ("--source-cacert", self.ca.cert)
         copy("DNS:localhost", *own_ca, "--source-sni", "other.test").ends(1, "mismatch")
         copy("DNS:other.test", *own_ca, "--source-sni", "other.test").ends(0, "^(?!.*not checked)")
-        copy("DNS:other.test", *own_ca).ends(0, "name in the source's certificate is not checked")
+        copy("DNS:localhost", *own_ca).ends(0, "^(?!.*not checked)")
+        copy("DNS:other.test,IP:127.0.0.1", *own_ca).ends(1, "mismatch.*--source-any-name")
+        copy("DNS:other.test", *own_ca, "--source-any-name").ends(
+            0, "name in the source's certificate is not checked")
 
 
 if __name__ == "__main__":

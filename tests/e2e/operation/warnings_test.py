@@ -90,7 +90,8 @@ class Certificates(TlsCase):
             self.assertEqual("client's certificate CN=client" in printed, is_found, printed)
 
     def test_doctor_reports_a_certificate_that_lacks_the_node_address(self) -> None:
-        for names, in_status in (("IP:127.0.0.9", True), ("DNS:store.example", False)):
+        for names, in_status in (("DNS:localhost,IP:127.0.0.9", True),
+                                 ("DNS:localhost,DNS:store.example", False)):
             own = self.ca.sign("own", names, days=20)
             node, port = Node(), servers.free_port()
             self.addCleanup(ClusterCase.end, node)
@@ -98,7 +99,7 @@ class Certificates(TlsCase):
                        "--tls-cert-file", own.cert, "--tls-key-file", own.key)
             node.call("CLUSTER", "CREATE")
             self.assertEqual("node's address 127.0.0.1" in node.manage("status"), in_status)
-            options = self.ca.cli_options(self.own)
+            options = ["-h", "localhost", *self.ca.cli_options(self.own)]
             self.assertRegex(cli(port, *options, "doctor"), "tls: .*certificate.* 127.0.0.1")
         self.assertNotIn("verify", cli(port, *options, "--sni", "store.example", "doctor"))
 

@@ -36,6 +36,8 @@ struct TlsOptions {
   std::string key_password{};
   std::string server_name{};  // empty: the host
   Check check = Check::kAuthorityAndName;
+  std::string other_name{};   // the certificate may have this name or address instead
+  std::string name_advice{};  // ends the error for a certificate that has neither name
 };
 
 /// The address of a server or of several nodes, and how to log in.
@@ -116,6 +118,8 @@ class Link {
   [[nodiscard]] Result<size_t> Read(std::span<char> out);
   /// Whether a read has failed because the server closed the connection.
   [[nodiscard]] bool saw_eof() const { return saw_eof_; }
+  /// The name for which the server's certificate was accepted. Empty if none was checked.
+  [[nodiscard]] std::string verified_name() const;
   /// The descriptor, to poll it or to shut it down.
   [[nodiscard]] int socket() const { return context_->fd; }
   /// Whether Next has failed because the peer does not speak RESP.
