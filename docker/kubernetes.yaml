@@ -142,7 +142,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: cloakroom-apply-aee8c7ce
+  name: cloakroom-apply-b2ddf48b
 spec:
   backoffLimit: 3
   template:
@@ -168,10 +168,10 @@ spec:
             - --events=all
             - --multi=refuse
             - --role=master
-            - cloakroom-0.cloakroom
-            - cloakroom-1.cloakroom
-            - cloakroom-2.cloakroom
-            - cloakroom-3.cloakroom
+            - cloakroom-0.cloakroom.$(POD_NAMESPACE).svc.cluster.local
+            - cloakroom-1.cloakroom.$(POD_NAMESPACE).svc.cluster.local
+            - cloakroom-2.cloakroom.$(POD_NAMESPACE).svc.cluster.local
+            - cloakroom-3.cloakroom.$(POD_NAMESPACE).svc.cluster.local
           image: "cloakroom"
           imagePullPolicy: IfNotPresent
           securityContext:
@@ -181,6 +181,8 @@ spec:
           env:
             - name: REDISCLI_AUTH
               valueFrom: {secretKeyRef: {name: "cloakroom", key: password}}
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
             requests: {cpu: 10m, memory: 64Mi}

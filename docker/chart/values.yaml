@@ -48,6 +48,7 @@ existingSecret: ""
 tls:
   enabled: false
   existingSecret: ""  # with tls.crt, tls.key and ca.crt. Empty: the chart generates one
+  serverName: ""  # the name that the Jobs expect in that certificate. Empty: the full name of each pod
   authClients: false  # require client certificates signed by that CA
 
 persistence:

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What helm makes of the chart without a Kubernetes."""
 
+import base64
 import json
 import os
 import pathlib
@@ -10,6 +11,7 @@ import subprocess
 import tempfile
 import unittest
 
+from certificates import Authority
 from kube import CHART, need
 
 EVERYTHING = ("--set=tls.enabled=true,tls.existingSecret=own,tls.authClients=true,"
@@ -31,6 +33,7 @@ REFUSED = {
     "clients.multi=yes": "multi", "persistence.size=10": "size", "tls.enable=true": "enable",
     "tls.authClients=true": "need tls.enabled", "existingSecret=My_Secret": "existingSecret",
     "tls.enabled=true,tls.authClients=true": "needs tls.existingSecret",
+    "tls.enabled=true,tls.serverName=store.example": "tls.serverName needs tls.existingSecret",
     "config.port=7000": "config.port: the chart manages", "podLabels.app=x": "podLabels.app",
     "fullnameOverride=a.b": "set fullnameOverride", "fullnameOverride=" + "a" * 49: "at most 48",
     "resources.limits.memory=1Gi": "above maxmemory", "maxmemory=16gb": "cannot hold",
@@ -95,14 +98,59 @@ class Render(unittest.TestCase):
             with self.subTest(values):
                 self.render("--set", values)
 
-    def notes(self, values: str) -> str:
+    def notes(self, values: str, *options: str) -> str:
         with tempfile.TemporaryDirectory() as folder:
             # helm template leaves out the notes, so a copy of the chart puts them into an object.
             chart = shutil.copytree(CHART, pathlib.Path(folder, "chart"))
             (chart / "templates/notes.yaml").write_text(
                 'notes: {{ include "cloakroom/templates/NOTES.txt" . | quote }}')
             return self.run_program("helm", "template", chart, "--kube-version=1.35.0",
-                                    "--set", values)
+                                    "--set", values, *options)
+
+    def assert_covers(self, certificate: str, names: set[str]) -> None:
+        self.assertTrue(names)
+        for name in names:
+            self.assertIn("does match", self.run_program("openssl", "x509", "-in", certificate,
+                                                         "-noout", "-checkhost", name))
+
+    def generated_certificate(self, text: str) -> str:
+        file = self.enterContext(tempfile.NamedTemporaryFile())
+        file.write(base64.b64decode(re.findall(r"tls.crt: (\S+)", text)[0]))
+        file.flush()
+        return file.name
+
+    # OpenSSL takes `*.shop-cloakroom` for no wildcard, and an own certificate has only full names.
+    def test_jobs_and_notes_use_names_that_the_certificates_have(self) -> None:
+        values = ("fullnameOverride=shop,tls.enabled=true,backup.enabled=true,witness.enabled=true,"
+                  "accounts.shop.rules=+@session,policies.shop.max=5,clusterDomain=own.example")
+        texts = [self.notes(f"{values},restore.enabled={restores}", "-n", "store")
+                 for restores in ("false", "true")]
+        names = set()
+        for text in texts:
+            for command, args in re.findall(r"command: (\[.*)\n +args:\n((?: +- .*\n)+)", text):
+                words = json.loads(command) + re.findall("- (.*)", args)
+                if "cluster" in words:
+                    names |= {word for word in words if word.startswith("shop")}
+                elif "--version" not in words:
+                    names.add(words[words.index("-h") + 1])
+            names.add(re.findall(r"cloakroom-cli -h (\S+) .*cluster status", text)[0])
+        self.assertEqual(len(names), 6, names)  # four pods, the witness and the Service
+        self.assert_covers(self.generated_certificate(texts[0]), names)
+        authority = Authority(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "ca"))
+        domain = "store.svc.own.example"
+        own = authority.sign("store", f"DNS:shop-clients.{domain},DNS:*.shop.{domain}")
+        self.assert_covers(own.cert, names)
+
+    def test_jobs_that_are_rendered_without_a_namespace_work_in_any(self) -> None:
+        text = self.render("--set=tls.enabled=true")
+        self.assertIn("- shop-cloakroom-0.shop-cloakroom.$(POD_NAMESPACE).svc.cluster.local", text)
+        self.assertEqual(set(re.findall(r'"--sni","(.*?)"', text)), {"shop-cloakroom-clients"})
+        self.assert_covers(self.generated_certificate(text), {"shop-cloakroom-clients"})
+
+    def test_jobs_and_notes_expect_the_server_name_of_an_own_certificate(self) -> None:
+        text = self.notes("tls.enabled=true,tls.existingSecret=own,tls.serverName=store.example")
+        self.assertEqual(text.count('"--sni","store.example"'), text.count('"--tls",'))
+        self.assertIn("--sni store.example cluster status", text)
 
     def test_install_notes_warn_if_the_volume_is_too_small(self) -> None:
         for values, advice in (("maxmemory=2gb", []), ("maxmemory=10gb", ["51200Mi"]),

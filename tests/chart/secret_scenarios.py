@@ -91,8 +91,9 @@ class Certificates(ReleaseCase):
         self.tls = authority.context(authority.sign("client", days=20))
         self.start_visitors(3)
         self.assertNotEqual(kube.run(
-            "kubectl", "-n", self.namespace, "exec", "cloakroom-0", "--", "cloakroom-cli", "-p",
-            6379, "--tls", "--cacert", "/tls/ca.crt", "PING").returncode, 0)
+            "kubectl", "-n", self.namespace, "exec", "cloakroom-0", "--", "cloakroom-cli", "-h",
+            f"cloakroom-0.cloakroom.{self.namespace}.svc.cluster.local",
+            "--tls", "--cacert", "/tls/ca.crt", "PING").returncode, 0)
 
         renewed = self.issue(authority)
         for pod in self.pods():

@@ -160,11 +160,28 @@ immutable: true
 {{- if lt (include "cloakroom.quantity" (first .) | float64) (include "cloakroom.quantity" (last .) | float64) }}true{{ end -}}
 {{- end -}}
 
+{{/* Not empty if the objects may be applied to any Kubernetes namespace: without -n, `helm template`
+     calls it `default`. */}}
+{{- define "cloakroom.lacksNamespace" -}}
+{{- if and (eq .Release.Namespace "default") (include "cloakroom.offline" .) }}true{{ end -}}
+{{- end -}}
+
+{{/* What follows the name of a Service in a Job's arguments. Certificates have only full names. */}}
+{{- define "cloakroom.domain" -}}
+{{- include "cloakroom.lacksNamespace" . | empty | ternary .Release.Namespace "$(POD_NAMESPACE)" }}.svc.{{ .Values.clusterDomain -}}
+{{- end -}}
+
 {{/* The options with which cloakroom-cli reaches a node from a pod of the chart. */}}
 {{- define "cloakroom.cliOptions" -}}
 {{- if (.Values.restore).enabled }} -p {{ include "cloakroom.port" . }}{{ end -}}
 {{- if .Values.tls.enabled }} --tls --cacert /tls/ca.crt{{ end -}}
 {{- if .Values.tls.authClients }} --cert /tls/tls.crt --key /tls/tls.key{{ end -}}
+{{- $server_name := .Values.tls.serverName -}}
+{{- /* A certificate that is generated without a namespace has this name in each of them. */ -}}
+{{- if and .Values.tls.enabled (not .Values.tls.existingSecret) (include "cloakroom.lacksNamespace" .) -}}
+{{- $server_name = printf "%s-clients" (include "cloakroom.name" .) -}}
+{{- end -}}
+{{- with $server_name }} --sni {{ . }}{{ end -}}
 {{- end -}}
 
 {{/* What the pods of servers and of Jobs have in common. Takes `root`, and optionally a `placement`

@@ -61,6 +61,8 @@ template:
         env:
           - name: REDISCLI_AUTH
             valueFrom: {secretKeyRef: {name: {{ include "cloakroom.secret" $.root | quote }}, key: password{{ if $optional }}, optional: true{{ end }}}}
+          - name: POD_NAMESPACE
+            valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           {{- range $step.env }}
           - {{ toJson . }}
           {{- end }}
@@ -82,9 +84,10 @@ template:
      number of `pods` with data, and whether to list the `witness`. */}}
 {{- define "cloakroom.clusterStep" -}}
 {{- $name := include "cloakroom.name" .root -}}
+{{- $service := printf "%s.%s" $name (include "cloakroom.domain" .root) -}}
 {{- $args := prepend .options (printf "--replicas=%v" .root.Values.replicas) -}}
-{{- range until (int .pods) }}{{ $args = append $args (printf "%s-%d.%s" $name . $name) }}{{ end -}}
-{{- if .witness }}{{ $args = append $args (printf "%s-0.%s" (include "cloakroom.witness" .root) $name) }}{{ end -}}
+{{- range until (int .pods) }}{{ $args = append $args (printf "%s-%d.%s" $name . $service) }}{{ end -}}
+{{- if .witness }}{{ $args = append $args (printf "%s-0.%s" (include "cloakroom.witness" .root) $service) }}{{ end -}}
 {{- dict "name" .verb "command" (printf "cluster %s" .verb) "args" $args | toJson -}}
 {{- end -}}
 
@@ -104,7 +107,7 @@ template:
 
 {{/* The steps that apply the accounts and the policies, as a JSON list. */}}
 {{- define "cloakroom.settingSteps" -}}
-{{- $command := printf "-h %s-0.%[1]s" (include "cloakroom.name" .) -}}
+{{- $command := printf "-h %s-0.%[1]s.%s" (include "cloakroom.name" .) (include "cloakroom.domain" .) -}}
 {{- $steps := list -}}
 {{- $deleted := list -}}
 {{- range $name := include "cloakroom.accountNames" . | splitList " " | compact -}}

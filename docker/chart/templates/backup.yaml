@@ -3,7 +3,7 @@
 {{- $name := include "cloakroom.name" . }}
 {{- $claim := include "cloakroom.backupClaim" . }}
 {{- $pod := dict "root" . "memory" "256Mi" "mounts" (dict "backups" (dict "persistentVolumeClaim" (dict "claimName" $claim))) }}
-{{- $steps := list (dict "name" "backup" "command" (printf "-h %s-clients backup" $name) "args" (list "create" "/backups" (printf "--keep=%d" (int $backup.keep)))) }}
+{{- $steps := list (dict "name" "backup" "command" (printf "-h %s-clients.%s backup" $name (include "cloakroom.domain" .)) "args" (list "create" "/backups" (printf "--keep=%d" (int $backup.keep)))) }}
 {{- with $backup.sidecar }}{{ $steps = append $steps (dict "name" "sidecar" "container" .) }}{{ end }}
 apiVersion: batch/v1
 kind: CronJob

@@ -11,6 +11,9 @@
 {{- if and (not .Values.tls.enabled) (or .Values.tls.existingSecret .Values.tls.authClients) }}
 {{- fail "tls.existingSecret and tls.authClients need tls.enabled" }}
 {{- end }}
+{{- if and .Values.tls.serverName (not .Values.tls.existingSecret) }}
+{{- fail "tls.serverName needs tls.existingSecret: the generated certificate has the names of the pods" }}
+{{- end }}
 {{- if and .Values.tls.authClients (not .Values.tls.existingSecret) }}
 {{- fail "tls.authClients needs tls.existingSecret: the generated CA cannot sign client certificates" }}
 {{- end }}

@@ -52,7 +52,7 @@ spec:
 {{- end }}
 {{- if and $unready (not (has $first_to_stop $unready)) }}
 {{- $checks := list }}
-{{- range $unready }}{{ $checks = append $checks (dict "name" . "args" (list "-h" (printf "%s.%s" . $name) "-p" "9121" "ready")) }}{{ end }}
+{{- range $unready }}{{ $checks = append $checks (dict "name" . "args" (list "-h" (printf "%s.%s.%s" . $name (include "cloakroom.domain" $)) "-p" "9121" "ready")) }}{{ end }}
 ---
 # Delays the rollout while a pod may have its shard's only complete copy.
 {{ include "cloakroom.job" (dict "root" . "name" (printf "%s-ready" $name) "hook" "pre-upgrade") }}

@@ -20,7 +20,7 @@
 {{- with $restore.download }}{{ $steps = list (dict "name" "download" "container" .) }}{{ end }}
 {{- end }}
 {{- $steps = append $steps (include "cloakroom.applyStep" . | fromJson) }}
-{{- $steps = append $steps (dict "name" "restore" "command" (printf "-h %s-0.%[1]s backup restore" $name) "args" (append ($restore.options | default list) $path)) }}
+{{- $steps = append $steps (dict "name" "restore" "command" (printf "-h %s-0.%[1]s.%s backup restore" $name (include "cloakroom.domain" .)) "args" (append ($restore.options | default list) $path)) }}
 {{ include "cloakroom.job" (dict "root" . "name" (printf "%s-restore" $name)) }}
 spec:
   backoffLimit: 3
