@@ -22,8 +22,6 @@ constexpr const char* kHelp =
     "       --recover-from PATH...       the data directories or backups of a cluster's\n"
     "                                    shards; with cluster-enabled, creates a new cluster\n"
     "       --recover-partly yes         with --recover-from: even if shards are missing\n"
-    "       --restore-revoked yes        with either: ends all sessions. Otherwise those\n"
-    "                                    that were ended since the backup are valid again\n"
     "       --import-rdb FILE            a dump.rdb of Redis or Valkey\n"
     "       --import-aof PATH            an append-only file: the manifest, its directory,\n"
     "                                    or the single file of Redis 6\n"
@@ -33,6 +31,10 @@ constexpr const char* kHelp =
     "       --recover-until TIME|SEQUENCE    a time as unix milliseconds, or in UTC as\n"
     "                                    '2026-11-25 10:30:00'. A time also works with\n"
     "                                    --recover-from and --merge-backup\n\n"
+    "A state that may lack confirmed logouts comes back without its sessions: a backup, an\n"
+    "earlier point in time, a truncated log, or a snapshot after a crash without a log.\n"
+    "       --restore-revoked no         keeps them, also those that have ended since\n"
+    "       --restore-revoked yes        with --recover-from: also ends those of directories\n\n"
     "Tools, which run instead of the server:\n"
     "       --export-rdb FILE            writes the state as a dump.rdb for redis-server 7, with\n"
     "                                    --recover-until an earlier state; changes nothing else\n"
@@ -96,7 +98,12 @@ Result<void> TakeDataRequest(std::vector<std::string>& arguments, DataRequest& r
       const bool yes = EqualsIgnoreCase(value, "yes");
       if (!yes && !EqualsIgnoreCase(value, "no"))
         return Fail(Code::kInvalid, "{} '{}', must be yes or no", arg, value);
-      (arg == "--restore-revoked" ? request.restore_revoked : request.recover_partly) = yes;
+      if (arg == "--recover-partly") {
+        request.recover_partly = yes;
+      } else {
+        request.revokes_recovered = yes;
+        rest.insert(rest.end(), {arg, value});  // it is an option of the server too
+      }
     }
     if (arg == "--merge-backup") TRY_VOID(TakePaths(arguments, i, request.merge_backups));
     if (arg == "--recover-from") TRY_VOID(TakePaths(arguments, i, request.recover_from));

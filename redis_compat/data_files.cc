@@ -10,12 +10,14 @@
 #include "store/base/text/utf8.h"
 #include "store/env/disk_path.h"
 #include "store/persistence/clock_file.h"
+#include "store/persistence/past_sessions.h"
 #include "store/persistence/read_state.h"
 #include "store/rdb/dump_scan.h"
 #include "store/rdb/rdb_stream.h"
 #include "store/sessions/session_space.h"
 #include "store/shard/store_clock.h"
 #include "store/snapshot/snapshot_files.h"
+#include "store/wal/wal_reader.h"
 #include "store/wal/wal_recovery.h"
 
 namespace cloakroom {
@@ -123,6 +125,41 @@ Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings
   return {};
 }
 
+/// Whether the log has record `sequence`, or damage that may hide it. A torn tail does not count.
+bool MayHaveRecord(Disk& disk, const std::string& log, uint64_t sequence) {
+  Result<WalReader> reader = WalReader::Open(disk, log, sequence);
+  RecordHeader header;
+  std::string_view ops;
+  return !reader || reader->Next(header, ops).value_or(true);
+}
+
+Result<void> TruncateLog(Disk& disk, const Settings& settings, uint64_t sequence) {
+  const std::string& directory = settings.persistence.directory;
+  const std::string log = LogDirectory(settings);
+  const bool loses_records = MayHaveRecord(disk, log, sequence);
+  const bool ends_sessions = loses_records && settings.persistence.restore_revoked;
+  TRY(const bool was_new, HasNewHistoryMark(disk, directory));
+  TRY(const bool was_past, HasPastMark(disk, directory));
+  if (ends_sessions) TRY_VOID(SetPastMark(disk, directory, true));
+  TRY_VOID(MarkNewHistory(disk, directory));
+  const Result<std::string> done = TruncateWalAt(disk, log, sequence);
+  // Remove the marks again if the truncation failed without changing the log.
+  if (!done && done.error().code != Code::kIo) {
+    if (!was_new) TRY_VOID(RemoveNewHistoryMark(disk, directory));
+    if (!was_past) TRY_VOID(SetPastMark(disk, directory, false));
+  }
+  if (!done) return tl::unexpected(done.error());
+  std::printf("%s\n", done->c_str());
+  if (!loses_records) return {};
+  std::printf("%s Later blocks are lost and must be repeated.\n",
+              ends_sessions
+                  ? "The dropped records may include logouts, so sessions are left out at the next "
+                    "start, which names the file that still has them. To keep them, start with "
+                    "--restore-revoked no."
+                  : "Sessions that the dropped records have ended are live again.");
+  return {};
+}
+
 }  // namespace
 
 std::vector<std::string> RollbackOptions(const DataRequest& request, const Settings& settings,
@@ -165,8 +202,6 @@ Result<void> CheckDataRequest(const DataRequest& request) {
   }
   if (request.merge_backups.empty() != request.merge_into.empty())
     return Fail(Code::kInvalid, "--merge-backup and --into must be used together");
-  if (request.restore_revoked && request.restore.empty() && request.recover_from.empty())
-    return Fail(Code::kInvalid, "--restore-revoked needs --restore or --recover-from");
   if (request.recover_partly && request.recover_from.empty())
     return Fail(Code::kInvalid, "--recover-partly needs --recover-from");
   const bool merges = !request.recover_from.empty() || !request.merge_backups.empty();
@@ -189,17 +224,7 @@ Result<void> RunDataTool(Disk& disk, Clock& clock, Random& random, const Setting
     std::fputs(report.text.c_str(), stdout);
     if (!report.good) return Fail(Code::kDamaged, "the log is damaged");
   }
-  if (request.truncate_log_at) {
-    const std::string& directory = settings.persistence.directory;
-    TRY(const bool marked, HasNewHistoryMark(disk, directory));
-    TRY_VOID(MarkNewHistory(disk, directory));
-    const Result<std::string> done = TruncateWalAt(disk, log, *request.truncate_log_at);
-    // Remove the new history mark again if the truncation failed without changing the log.
-    if (!done && done.error().code != Code::kIo && !marked)
-      TRY_VOID(RemoveNewHistoryMark(disk, directory));
-    if (!done) return tl::unexpected(done.error());
-    std::printf("%s\n", done->c_str());
-  }
+  if (request.truncate_log_at) return TruncateLog(disk, settings, *request.truncate_log_at);
   if (!request.export_rdb.empty()) return ExportDump(disk, clock, random, settings, request);
   return {};
 }

@@ -17,11 +17,11 @@ namespace cloakroom {
 /// Command-line requests that act on the data directory, before serving or instead of serving.
 struct DataRequest {
   std::string restore;                    // a backup to restore; the directory must be empty
-  std::optional<bool> restore_revoked;    // whether to revoke the backup's sessions
   std::string import_rdb;                 // a Redis RDB file to import
   std::string import_aof;                 // a Redis append-only file to import
   std::vector<std::string> recover_from;  // a cluster's data directories and backups to recover
   std::optional<bool> recover_partly;     // whether `recover_from` may lack some shards
+  bool revokes_recovered = false;  // even the directories in `recover_from` lose their sessions
   RecoverUntil until;
   // Tools, which run instead of the server.
   std::string export_rdb;  // the RDB file to export to, as of `until` if that is set

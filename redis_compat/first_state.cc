@@ -12,10 +12,12 @@
 #include <vector>
 
 #include "redis_compat/cluster/prepare_rollback.h"
+#include "redis_compat/config/config_file.h"
 #include "redis_compat/merge_backups.h"
 #include "redis_compat/migrate/aof_files.h"
 #include "store/base/log.h"
 #include "store/cluster/topology/vote_file.h"
+#include "store/persistence/rollback_mark.h"
 #include "store/rdb/dump_file.h"
 #include "store/snapshot/recovery.h"
 #include "store/snapshot/snapshot_files.h"
@@ -109,8 +111,8 @@ Result<std::string> FindBackup(Disk& disk, const std::string& path) {
   return Fail(Code::kInvalid, "--restore: there is no snapshot in the directory {}", path);
 }
 
-/// Treats a dump file that embeds a snapshot as a backup, which restores its sessions. Any
-/// other dump file is imported, even if --restore names it.
+/// Treats a dump file that embeds a snapshot as a backup. Any other dump file is imported, even if
+/// --restore names it.
 Result<void> ReadDumpAsItIs(Disk& disk, const std::string& directory, FirstState& first) {
   const std::string path = first.backup.empty() ? first.dump : first.backup;
   if (path.empty()) return {};
@@ -119,7 +121,7 @@ Result<void> ReadDumpAsItIs(Disk& disk, const std::string& directory, FirstState
   first.backup.clear();
   first.dump = path;
   if (!head->has_snapshot) return {};
-  Log(LogLevel::kNotice, "Restoring {}, an RDB file with sessions", path);
+  Log(LogLevel::kNotice, "Restoring {}, an RDB file of Cloakroom", path);
   first.dump.clear();
   first.backup = directory + "/image-of-dump.tmp";
   first.backup_is_copy = true;
@@ -143,7 +145,6 @@ Result<FirstState> ChooseFiles(Disk& disk, const Settings& settings, const DataR
   }
   TRY(std::string backup, FindBackup(disk, request.restore));
   FirstState first{.backup = std::move(backup),
-                   .ends_sessions = request.restore_revoked.value_or(false),
                    .dump = request.import_rdb,
                    .commands = request.import_aof,
                    .skip_other_types = settings.import_skips_other_types};
@@ -185,13 +186,44 @@ Result<FirstState> RecoverFirstState(Disk& disk, const Settings& settings,
                 "Nothing was changed; name an empty directory with --dir, or start without "
                 "--recover-from if the recovery is done");
   FirstState first;
-  first.ends_sessions = request.restore_revoked.value_or(false);
+  first.is_past = request.revokes_recovered;
+  first.inputs = request.recover_from;
   TRY_VOID(RecoverShards(disk, settings, request.recover_from, request.until,
                          request.recover_partly.value_or(false), first));
   return first;
 }
 
+/// The options of a rollback in the server's own directory, or "".
+std::string InPlaceRollback(const Settings& settings, const DataRequest& request) {
+  const RecoverUntil& until = request.until;
+  if (!request.recover_from.empty() || (!until.time_ms && !until.sequence)) return {};
+  return fmt::format(
+      "--recover-until {} --restore-revoked {}",
+      until.time_ms ? std::to_string(*until.time_ms) : std::to_string(*until.sequence),
+      settings.persistence.restore_revoked ? "yes" : "no");
+}
+
 }  // namespace
+
+Result<void> SkipRepeatedRollback(Disk& disk, const Settings& settings, DataRequest& request) {
+  TRY(const bool repeats, RepeatsLastRollback(disk, settings.persistence.directory,
+                                              InPlaceRollback(settings, request)));
+  if (!repeats) return {};
+  request.until = {};
+  Log(LogLevel::kWarning,
+      "--recover-until is ignored, because the last start has already gone back to that point. To "
+      "go back again, delete the file recovered-until in the data directory");
+  return {};
+}
+
+void RememberRollback(Disk& disk, const Settings& settings, const DataRequest& request) {
+  const std::string options = InPlaceRollback(settings, request);
+  if (options.empty()) return;
+  if (const Result<void> saved = SaveLastRollback(disk, settings.persistence.directory, options);
+      !saved)
+    Log(LogLevel::kWarning, "A restart with --recover-until would go back again: {}",
+        saved.error().message);
+}
 
 Result<FirstState> FindFirstState(Disk& disk, const Settings& settings,
                                   const DataRequest& request) {
@@ -199,8 +231,14 @@ Result<FirstState> FindFirstState(Disk& disk, const Settings& settings,
   TRY_VOID(PrepareRollback(disk, settings, request.until));
   TRY(FirstState first, ChooseFiles(disk, settings, request));
   first.skips_ids = settings.cluster.enabled;
+  const std::string& directory = settings.persistence.directory;
+  first.absolute_directory = AbsolutePath(directory);
+  // The server overwrites its own RDB file when it saves.
+  if (const std::string& input = first.backup.empty() ? first.dump : first.backup;
+      !input.empty() && AbsolutePath(input) != AbsolutePath(directory + "/" + settings.dump_file))
+    first.inputs = {input};
   TRY_VOID(KeepOwnSlots(disk, settings, first));
-  TRY_VOID(ReadDumpAsItIs(disk, settings.persistence.directory, first));
+  TRY_VOID(ReadDumpAsItIs(disk, directory, first));
   return first;
 }
 

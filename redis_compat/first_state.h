@@ -8,6 +8,13 @@
 
 namespace cloakroom {
 
+/// Removes --recover-until from `request` if the option was left in place after the last start.
+///   errors  see RepeatsLastRollback
+[[nodiscard]] Result<void> SkipRepeatedRollback(Disk& disk, const Settings& settings,
+                                                DataRequest& request);
+/// Records the rollback of this start, if any. Call before the first client is served.
+void RememberRollback(Disk& disk, const Settings& settings, const DataRequest& request);
+
 /// Chooses what to import into an empty data directory: the file that `request` names, or else
 /// one that Redis or BGSAVE left there. Given both an RDB file and an append-only file, it
 /// picks the newer. An empty result means that there is nothing to import. On a cluster node

@@ -273,11 +273,11 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   supervisor.Loading();
   const UvHugePages huge_pages(loop);
   UvSideLoop side_loop;
-  Assembly::Directory directory{.until = invocation.data.until,
-                                .stamp = lock.Stamp(),
-                                .claim = [&lock] { return lock.Claim(); }};
+  Assembly::Directory directory{.stamp = lock.Stamp(), .claim = [&lock] { return lock.Claim(); }};
   Disk* const data_disk = settings.test_mode ? nullptr : &disk;
   if (data_disk != nullptr) {
+    TRY_VOID(SkipRepeatedRollback(disk, settings, invocation.data));
+    directory.until = invocation.data.until;
     TRY(directory.first, FindFirstState(disk, settings, invocation.data));
   }
   const std::vector<std::string> rollback =
@@ -301,6 +301,7 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
     loop.Stop();
   });
   server->OnReady([&] {
+    RememberRollback(disk, server->settings(), invocation.data);
     if (!rollback.empty()) server->dispatcher().services().audit().RecordRollback(rollback);
     if (server->control().cluster != nullptr && !invocation.data.recover_from.empty()) {
       const Result<JobId> founded = server->control().cluster->requests().Create();

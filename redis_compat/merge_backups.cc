@@ -14,6 +14,7 @@
 #include "store/cluster/topology/recovery_settings.h"
 #include "store/merge/merge_report.h"
 #include "store/merge/state_merge.h"
+#include "store/persistence/past_sessions.h"
 
 namespace cloakroom {
 namespace {
@@ -101,14 +102,27 @@ Result<void> BeginWithMerged(Disk& disk, const Settings& settings,
         "Nothing was recovered, because data is missing. Add a directory or a backup of each shard "
         "that is named above, or continue without them with --recover-partly yes");
   const std::string merged = settings.persistence.directory + "/image-of-shards.tmp";
+  std::vector<std::string> past_inputs;
+  bool has_newest_sessions = false;
+  for (const MergePart& part : plan.parts) {
+    if (part.is_past) past_inputs.push_back(part.source->path);
+    if (!part.is_past && part.source->dump == nullptr) has_newest_sessions = true;
+  }
+  if (!has_newest_sessions) first.is_past = true;
+  // Loading leaves out all sessions or none, so the merge does it if only some inputs are past.
+  const bool is_partly_past = !first.is_past && !past_inputs.empty();
+  const PersistenceOptions& kept = settings.persistence;
   TRY(const MergedSnapshot snapshot,
-      MergeStates(disk, plan, settings.databases, merged, settings.persistence.id_margin));
+      MergeStates(disk, plan, settings.databases, merged, kept.id_margin,
+                  is_partly_past && kept.restore_revoked));
   if (!snapshot.warning.empty()) LogLine(LogLevel::kWarning, snapshot.warning);
+  constexpr std::string_view kCause = "the data of some shards was restored from an earlier state";
+  if (snapshot.sessions_left_out > 0)
+    LogSessionsLeftOut(snapshot.sessions_left_out, kCause, WayBackThrough(past_inputs));
+  if (is_partly_past && !kept.restore_revoked) LogSessionsKept(kCause);
   first.skips_ids = true;
   first.backup = merged;
   first.backup_is_copy = true;
-  first.is_past = std::ranges::any_of(
-      plan.parts, [](const MergePart& part) { return part.currency != Currency::kCurrent; });
   return {};
 }
 

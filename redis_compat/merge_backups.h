@@ -19,6 +19,7 @@ namespace cloakroom {
                                         const RecoverUntil& until, const std::string& into);
 
 /// Implements --recover-from: sets `first` to the merged data of `paths`, and logs its contents.
+/// If `first.is_past` is set, the data counts as past whatever it comes from.
 ///   errors  kInvalid if shards or slots are missing, unless `may_lack`; see also MergeBackups
 [[nodiscard]] Result<void> RecoverShards(Disk& disk, const Settings& settings,
                                          const std::vector<std::string>& paths,

@@ -197,7 +197,9 @@ void AuditLog::Record(const RunningCommand& command, std::string_view error) {
 }
 
 void AuditLog::RecordRollback(const std::vector<std::string>& options) {
-  LogLine(LogLevel::kWarning, kRollbackWarning);
+  LogLine(LogLevel::kWarning,
+          "Later changes are gone: users who were blocked since then can log in again. "
+          "`cloakroom-cli audit --event block` lists the blocks to repeat");
   const std::vector<std::string_view> args(options.begin(), options.end());
   Append({.event = AuditEvent::kRollback, .command = CommandText(Args(args))});
   Flush();

@@ -33,9 +33,10 @@ std::string DumpSaves::Path() const {
 
 Result<void> DumpSaves::CheckName() const {
   constexpr std::string_view kStateFileNames[] = {
-      "clock",         "cloakroom.lock",   "login.key",         "replaced",
-      "cluster.users", "topology.0",       "topology.1",        "replication.state",
-      "disk-probe",    "cluster.password", "cluster.superseded"};
+      "clock",           "cloakroom.lock",   "login.key",          "replaced",
+      "cluster.users",   "topology.0",       "topology.1",         "replication.state",
+      "disk-probe",      "cluster.password", "cluster.superseded", "may-lack-logouts",
+      "recovered-until", "with-sessions.img"};
   const std::string& name = settings_.dump_file;
   const bool is_own = std::find(std::begin(kStateFileNames), std::end(kStateFileNames), name) !=
                           std::end(kStateFileNames) ||

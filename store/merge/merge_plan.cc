@@ -152,8 +152,12 @@ Result<MergePlan> PlanMerge(std::span<const MergeSource> sources, WithoutTopolog
       if (std::exchange(seen, claim.part.shard) != claim.part.shard || keeps_order)
         claim.part.slots.set();
   }
-  for (const Claim& claim : claims)
+  // A logout after the recovery target may be in another directory than the one that is used.
+  const bool goes_back = std::ranges::any_of(sources, &MergeSource::has_later);
+  for (Claim& claim : claims) {
+    claim.part.is_past = goes_back || claim.part.source->is_past;
     if (claim.part.slots.any()) plan.parts.push_back(claim.part);
+  }
   if (keeps_order)
     std::ranges::sort(plan.parts, {}, &MergePart::source);
   else

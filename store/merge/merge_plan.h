@@ -25,7 +25,8 @@ struct MergePart {
   ShardId shard = kNoShard;
   Currency currency = Currency::kBackup;
   SlotSet slots{};
-  SlotSet outdated{};  // those of `slots` that have had another owner since
+  SlotSet outdated{};    // those of `slots` that have had another owner since
+  bool is_past = false;  // its sessions may lack confirmed logouts
 };
 
 /// Holds pointers to the sources from which it was planned.

@@ -10,6 +10,7 @@
 #include "store/persistence/read_state.h"
 #include "store/persistence/state_directory.h"
 #include "store/rdb/dump_file.h"
+#include "store/snapshot/recovery.h"
 #include "store/snapshot/snapshot_loader.h"
 #include "store/wal/wal_segment.h"
 
@@ -33,10 +34,13 @@ Result<std::string> FindLog(Disk& disk, const std::string& directory, const std:
   return std::string();
 }
 
+/// If there is no log directory, the data directory is read as an empty log.
+const std::string& LogDirectoryOf(const MergeSource& source) {
+  return source.log_directory.empty() ? source.path : source.log_directory;
+}
+
 Result<StateEnd> ReadDirectory(Disk& disk, const MergeSource& source, Keyspace& keys) {
-  // If there is no log directory, the data directory is read as an empty log.
-  const std::string& log = source.log_directory.empty() ? source.path : source.log_directory;
-  return ReadState(disk, source.path, log, source.until, keys);
+  return ReadState(disk, source.path, LogDirectoryOf(source), source.until, keys);
 }
 
 Result<void> ExamineDirectory(Disk& disk, const std::string& log_name, MergeSource& source,
@@ -52,8 +56,14 @@ Result<void> ExamineDirectory(Disk& disk, const std::string& log_name, MergeSour
   if (is_half) return {};
   TRY(source.log_directory, FindLog(disk, source.path, log_name));
   Result<StateEnd> read = ReadDirectory(disk, source, keys);
-  if (!read && read.error().code == Code::kOutOfRange && stored && source.until.time_ms) return {};
+  if (!read && read.error().code == Code::kOutOfRange && stored && source.until.time_ms) {
+    TRY(const bool is_empty, HasNoState(disk, source.path, LogDirectoryOf(source)));
+    source.has_later = !is_empty;
+    return {};
+  }
   TRY(const StateEnd end, std::move(read));
+  source.has_later = end.has_later;
+  source.is_past = end.is_past;
   source.has_state = end.newest.sequence > 0;
   if (!source.has_state && !stored)
     return Fail(Code::kInvalid,
@@ -85,6 +95,7 @@ Result<void> Examine(Disk& disk, const SourceSettings& settings, MergeSource& so
     TRY(SnapshotLoader loader, SnapshotLoader::Open(disk, SnapshotPathOf(source)));
     TRY_VOID(loader.Step(keys, 1));  // The topology is in the snapshot's first block.
     source.end = loader.header();
+    source.is_past = true;
   }
   if (keys.origin().empty()) return {};
   TRY(source.origin, DecodeTopology(std::string(keys.origin())));

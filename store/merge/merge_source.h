@@ -38,6 +38,8 @@ struct MergeSource {
   std::shared_ptr<const DumpInfo> dump = nullptr;  // nullptr: not a Redis dump file
   std::string snapshot{};  // the path of the snapshot extracted from a dump file, if any
   RecoverUntil until{};    // how far the log of a directory is read
+  bool has_later = false;  // the directory has data after `until`
+  bool is_past = false;    // its sessions may lack confirmed logouts: see past_sessions.h
 
   /// The wall clock at the end of the state.
   [[nodiscard]] TimeMs wall_ms() const { return end.time_ms + end.wall_offset_ms; }

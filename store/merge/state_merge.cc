@@ -12,6 +12,7 @@
 #include "store/merge/merged_rows.h"
 #include "store/merge/merged_sessions.h"
 #include "store/op/op_reader.h"
+#include "store/persistence/past_sessions.h"
 #include "store/rows/id_scan.h"
 #include "store/rows/pending_eviction.h"
 #include "store/snapshot/snapshot_writer.h"
@@ -203,14 +204,20 @@ class MergedState {
 }  // namespace
 
 Result<MergedSnapshot> MergeStates(Disk& disk, const MergePlan& plan, uint32_t databases,
-                                   const std::string& into, int64_t id_margin) {
+                                   const std::string& into, int64_t id_margin,
+                                   bool ends_past_sessions) {
   MergedState merged(plan, databases);
+  uint64_t left_out = 0;
   for (const MergePart& part : plan.parts) {
     Keyspace from(databases, kMergeSeed);
     TRY_VOID(LoadSource(disk, *part.source, from));
+    if (const SnapshotHeader& end = part.source->end; ends_past_sessions && part.is_past)
+      left_out += EndPastSessions(from, {end.sequence, end.epoch, end.time_ms});
     TRY_VOID(merged.Copy(part, from));
   }
-  return merged.Save(disk, into, id_margin);
+  TRY(MergedSnapshot snapshot, merged.Save(disk, into, id_margin));
+  snapshot.sessions_left_out = left_out;
+  return snapshot;
 }
 
 }  // namespace cloakroom

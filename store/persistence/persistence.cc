@@ -7,9 +7,15 @@
 
 #include "store/base/check.h"
 #include "store/base/log.h"
+#include "store/persistence/past_sessions.h"
 #include "store/wal/wal_recovery.h"
 
 namespace cloakroom {
+namespace {
+
+constexpr int64_t kMarkRetryUs = 5'000'000;
+
+}  // namespace
 
 Persistence::Persistence(Clock& clock, Random& random, Scheduler& scheduler, Disk& disk,
                          Shard& shard, Options options)
@@ -41,6 +47,7 @@ void Persistence::SetOptions(const Options& options) {
   options_ = options;
   options_.until = until;
   options_.first = std::move(first);
+  UpdatePastMark();
   log_.ApplyOptions();
   rules_.ApplyToWrites();
   rules_.RetrySoon();
@@ -104,7 +111,11 @@ Result<void> Persistence::EndLoading() {
   TRY_VOID(disk_.SyncDirectoryNow(options_.directory));
   if (options_.keeps()) TRY_VOID(directory_.SaveClock());
   state_given_ = state.is_given;
-  if (!options_.log) return {};
+  is_marked_past_ = state.is_marked_past;
+  if (!options_.log) {
+    UpdatePastMark();
+    return {};
+  }
   Recovered& recovered = state.recovered;
   // Only a server with a log resumes its old history. Without a log it starts a new history,
   // because replicas must not resume from records that were never on disk.
@@ -117,7 +128,49 @@ Result<void> Persistence::EndLoading() {
     recovered.log.segments.clear();
   }
   // A snapshot taken at startup covers the replayed log, so log growth then starts from zero.
-  return log_.Start(recovered.log, state.needs_snapshot ? 0 : recovered.log_bytes);
+  TRY_VOID(log_.Start(recovered.log, state.needs_snapshot ? 0 : recovered.log_bytes));
+  UpdatePastMark();
+  return {};
+}
+
+// Running without a log
+
+/// Keeps the directory marked as past from before the log ends until a log counts again. Returns
+/// false if the marker is needed but missing. Blocks if the marker changes.
+bool Persistence::UpdatePastMark() {
+  if (!started_ || has_stopped_) return true;
+  const bool is_past =
+      options_.log ? is_marked_past_ && !log_counts() : is_marked_past_ || directory_.is_kept();
+  if (is_past == is_marked_past_) return true;
+  if (disk_watch_.stalls() || clock_.MonotonicUs() < mark_retry_us_) return !is_past;
+  const Result<void> changed = SetPastMark(disk_, options_.directory, is_past);
+  if (!changed) {
+    if (mark_retry_us_ == 0)
+      Log(LogLevel::kWarning, "Cannot record whether the log is on, will retry: {}",
+          changed.error().message);
+    mark_retry_us_ = clock_.MonotonicUs() + kMarkRetryUs;
+    return !is_past;
+  }
+  mark_retry_us_ = 0;
+  is_marked_past_ = is_past;
+  return true;
+}
+
+Result<void> Persistence::SaveNow() {
+  TRY_VOID(jobs_.SaveNow());
+  saved_change_ = shard_.last_change();
+  return {};
+}
+
+/// Removes the marker if this stop has saved a snapshot. A node may have changed its state since,
+/// while it handed over its role.
+void Persistence::RecordSavedStop() {
+  if (!is_marked_past_ || !saved_change_) return;
+  Result<void> saved = *saved_change_ == shard_.last_change() ? Result<void>() : SaveNow();
+  if (saved) saved = SetPastMark(disk_, options_.directory, false);
+  if (!saved)
+    Log(LogLevel::kWarning, "The next start will leave out the sessions: {}",
+        saved.error().message);
 }
 
 // Full resynchronization
@@ -183,6 +236,7 @@ Result<bool> Persistence::Rewind(uint64_t sequence) {
 }
 
 void Persistence::Stop(std::function<void(Result<void> result)> done) {
+  if (!std::exchange(has_stopped_, true)) RecordSavedStop();
   // A log can be stopped only once, and Rewind has already done that.
   if (!rewinding_)
     log_.Stop(std::move(done));
@@ -206,7 +260,8 @@ Result<void> Persistence::Reload() {
 // Background maintenance
 
 bool Persistence::Step() {
-  if (!disk_watch_.stalls() && log_.Switch()) static_cast<void>(ScheduleSnapshot());
+  if (!disk_watch_.stalls() && UpdatePastMark() && log_.Switch())
+    static_cast<void>(ScheduleSnapshot());
   directory_.SaveClockIfChanged();
   return jobs_.Step();
 }
@@ -258,7 +313,10 @@ void Persistence::SnapshotEnded(const SnapshotAttempt& attempt,
   if (snapshots_.has_enough()) log_.EndSegment();
   // No snapshot may be removed while a newly enabled log replaces the old one.
   if (log_.CanJoin(result->sequence) && snapshots_.Hold())
-    log_.Join([this] { snapshots_.Release(); });
+    log_.Join([this] {
+      UpdatePastMark();
+      snapshots_.Release();
+    });
   snapshots_.Trim();
 }
 

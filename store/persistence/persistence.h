@@ -145,7 +145,7 @@ class Persistence {
     return jobs_.JobResult(job);
   }
   /// Saves a snapshot, blocking. Used by SHUTDOWN unless the log already holds the whole state.
-  [[nodiscard]] Result<void> SaveNow() { return jobs_.SaveNow(); }
+  [[nodiscard]] Result<void> SaveNow();
   /// Whether a snapshot or backup is being taken.
   [[nodiscard]] bool captures() const { return jobs_.captures(); }
   /// Whether `name` is reserved for snapshots, and so must not be used for a backup.
@@ -165,6 +165,7 @@ class Persistence {
   [[nodiscard]] const HistoryId& history() const { return directory_.history(); }
 
   /// Flushes and syncs the log, then calls `done`. Nothing may be committed after this call.
+  /// Without a log, the next start keeps the sessions only if SaveNow has preceded it.
   void Stop(std::function<void(Result<void> result)> done);
 
   [[nodiscard]] DiskWatch& disk_watch() { return disk_watch_; }
@@ -177,6 +178,8 @@ class Persistence {
 
  private:
   [[nodiscard]] Result<void> EndLoading();
+  bool UpdatePastMark();
+  void RecordSavedStop();
   void TrimLog(uint64_t oldest_snapshot);
   void SnapshotEnded(const SnapshotAttempt& attempt, const Result<SnapshotInfo>& result);
 
@@ -205,6 +208,11 @@ class Persistence {
   std::function<void(Result<void> result)> stopped_;  // a Stop that waits for `log_end_`
   bool keeps_old_ = false;  // a full resync is being received, and the old files are untouched
   bool rewinding_ = false;
+
+  bool is_marked_past_ = false;           // see past_sessions.h
+  int64_t mark_retry_us_ = 0;             // the earliest retry after a failure; 0: none has failed
+  std::optional<uint64_t> saved_change_;  // Shard::last_change at the last successful SaveNow
+  bool has_stopped_ = false;
 };
 
 }  // namespace cloakroom

@@ -22,13 +22,15 @@ struct SaveRule {
 struct FirstState {
   std::string backup;             // a snapshot written by BACKUP
   bool backup_is_copy = false;    // `backup` is a temporary copy, which startup removes
-  bool is_past = true;            // the backup may lack acknowledged writes
-  bool ends_sessions = false;     // end all sessions in the backup
+  bool is_past = true;            // `backup` may lack confirmed logouts: see past_sessions.h
   bool skips_ids = false;         // advance its id sequences, as in cluster recovery
   std::string dump;               // a Redis server RDB file
   std::string commands;           // a Redis server append-only file, or its manifest
   bool found = false;             // found automatically, not chosen by the operator
   bool skip_other_types = false;  // skip values of unsupported types
+  /// The operator's files from which `backup` comes. Empty if the server may overwrite them.
+  std::vector<std::string> inputs{};
+  std::string absolute_directory{};  // the data directory, for messages; may be empty
 };
 
 /// Persistence settings. All except the paths and the startup options may change at runtime.
@@ -45,7 +47,8 @@ struct PersistenceOptions {
   uint64_t log_keep_bytes = 0;
   TimeMs log_keep_ms = 0;
 
-  int64_t id_margin = 0;  // how many ids each sequence skips in a recovery
+  int64_t id_margin = 0;        // how many ids each sequence skips in a recovery
+  bool restore_revoked = true;  // whether a past state loses its sessions: see past_sessions.h
 
   uint32_t snapshots_kept = 2;
   int zstd_level = kZstdLevel;  // 0: snapshots are not compressed

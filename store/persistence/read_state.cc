@@ -4,6 +4,7 @@
 
 #include "store/op/op_databases.h"
 #include "store/persistence/clock_file.h"
+#include "store/persistence/past_sessions.h"
 #include "store/snapshot/recovery.h"
 
 namespace cloakroom {
@@ -34,7 +35,9 @@ Result<StateEnd> ReadState(Disk& disk, const std::string& directory,
     static_cast<void>(keys.Sweep(recovery.newest().time_ms, kFreedPerStep));
   }
   clock.Complete(recovery.offsets(), recovery.clock_skew_ms());
-  return StateEnd{recovery.newest(), std::move(clock), recovery.goes_back()};
+  TRY(const bool is_marked, HasPastMark(disk, directory));
+  return StateEnd{recovery.newest(), std::move(clock), recovery.goes_back(),
+                  is_marked || recovery.lacks_changes()};
 }
 
 }  // namespace cloakroom

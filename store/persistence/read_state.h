@@ -15,6 +15,7 @@ struct StateEnd {
   RecordHeader newest;  // sequence 0: there is no state
   StoreClock::State clock;
   bool has_later = false;  // there are records or snapshots after `until`
+  bool is_past = false;    // the newest state may lack confirmed logouts: see past_sessions.h
 };
 
 /// Loads a data directory into the empty `keys`, for tools. Blocking and read-only.

@@ -10,6 +10,10 @@ StateFile RollbackFile(const std::string& directory) {
   return {.path = directory + "/rollback", .magic = "CLOAKRBK"};
 }
 
+StateFile LastRollbackFile(const std::string& directory) {
+  return {.path = directory + "/recovered-until", .magic = "CLOAKUNT"};
+}
+
 }  // namespace
 
 Result<void> SaveRollbackMark(Disk& disk, const std::string& directory, const RecordHeader& last) {
@@ -35,6 +39,22 @@ Result<void> RemoveRollbackMark(Disk& disk, const std::string& directory) {
   Result<void> removed = disk.RemoveNow(RollbackFile(directory).path);
   if (!removed && removed.error().code != Code::kNotFound) return removed;
   return disk.SyncDirectoryNow(directory);
+}
+
+Result<void> SaveLastRollback(Disk& disk, const std::string& directory, std::string_view options) {
+  return LastRollbackFile(directory).SaveNow(disk, options);
+}
+
+Result<bool> RepeatsLastRollback(Disk& disk, const std::string& directory,
+                                 std::string_view options) {
+  const StateFile file = LastRollbackFile(directory);
+  if (!options.empty()) {
+    TRY(const std::optional<std::string> last, file.Load(disk));
+    return last == options;
+  }
+  // The file usually does not exist, and the directory may be read-only.
+  static_cast<void>(disk.RemoveNow(file.path));
+  return false;
 }
 
 }  // namespace cloakroom

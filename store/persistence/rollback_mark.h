@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "store/base/result.h"
 #include "store/env/disk.h"
@@ -21,5 +22,16 @@ namespace cloakroom {
 [[nodiscard]] Result<std::optional<RecordHeader>> LoadRollbackMark(Disk& disk,
                                                                    const std::string& directory);
 [[nodiscard]] Result<void> RemoveRollbackMark(Disk& disk, const std::string& directory);
+
+/// The file `recovered-until` holds the options with which the last start has rolled back, as text.
+/// A restart with the same options must not discard the changes since.
+
+[[nodiscard]] Result<void> SaveLastRollback(Disk& disk, const std::string& directory,
+                                            std::string_view options);
+/// Whether the last start has rolled back with `options`. Empty `options` mean a start without a
+/// rollback, which removes the file.
+///   errors  see StateFile::Load
+[[nodiscard]] Result<bool> RepeatsLastRollback(Disk& disk, const std::string& directory,
+                                               std::string_view options);
 
 }  // namespace cloakroom

@@ -137,7 +137,7 @@ void SnapshotJobs::BeginCapture(Job& job) {
   if (!job.backup) job.snapshot.path = now.path;
   if (job.backup) SyncBackupDirectory();
   job.saver = std::make_unique<SnapshotSaver>(
-      disk_, shard_.keys(), HeaderNow(),
+      disk_, shard_.keys(), directory_.HeaderNow(),
       SnapshotSaver::Options{
           .path = job.snapshot.path, .zstd_level = options_.zstd_level, .wake = events_.changed},
       [this](const Result<SnapshotInfo>& result) { OnSaved(result); });
@@ -228,16 +228,6 @@ void SnapshotJobs::DropAll(std::string_view reason) {
 
 // Snapshots taken outside background jobs
 
-SnapshotHeader SnapshotJobs::HeaderNow() const {
-  const RecordHeader newest = shard_.newest();
-  return {directory_.history(),
-          newest.sequence,
-          newest.epoch,
-          newest.time_ms,
-          shard_.clock().offsets().At(newest.time_ms),
-          shard_.clock().clock_skew_ms()};
-}
-
 SnapshotAttempt SnapshotJobs::AttemptNow() const {
   return {.path = directory_.path() + "/" + SnapshotName(shard_.newest().sequence),
           .changes = shard_.changes(),
@@ -257,7 +247,8 @@ Result<void> SnapshotJobs::SaveNow() {
   space_.Cancel();
   Result<SnapshotInfo> result;
   do {
-    result = SaveSnapshotNow(disk_, shard_.keys(), HeaderNow(), attempt.path, options_.zstd_level);
+    result = SaveSnapshotNow(disk_, shard_.keys(), directory_.HeaderNow(), attempt.path,
+                             options_.zstd_level);
   } while (LacksSpace(result) && space_.ReclaimNow());
   events_.snapshot_ended(attempt, result);
   if (replaces_job) events_.job_done();
@@ -269,7 +260,7 @@ Result<void> SnapshotJobs::BeginFirst() {
   TRY_VOID(directory_.BeginKeeping());
   first_attempt_ = AttemptNow();
   first_ = std::make_unique<SnapshotWriter>(
-      disk_, shard_.keys(), HeaderNow(),
+      disk_, shard_.keys(), directory_.HeaderNow(),
       SnapshotWriter::Options{.path = first_attempt_.path, .zstd_level = options_.zstd_level});
   Log(LogLevel::kNotice, "Saving the loaded data as a snapshot before accepting changes");
   return {};

@@ -116,7 +116,6 @@ class SnapshotJobs {
   void GiveUp(std::string_view reason);
   void End(const Result<SnapshotInfo>& result);
   void RecordResult(uint64_t job, Result<void> result);
-  [[nodiscard]] SnapshotHeader HeaderNow() const;
   [[nodiscard]] SnapshotAttempt AttemptNow() const;
 
   Clock& clock_;

@@ -41,7 +41,17 @@ StateDirectory::StateDirectory(Clock& clock, Random& random, Disk& disk, Shard& 
       shard_(shard),
       options_(options),
       clock_file_(clock, disk, options.directory) {
-  random_.Fill(history_.data(), history_.size());
+  BeginHistory();
+}
+
+SnapshotHeader StateDirectory::HeaderNow() const {
+  const RecordHeader newest = shard_.newest();
+  return {history_,
+          newest.sequence,
+          newest.epoch,
+          newest.time_ms,
+          shard_.clock().offsets().At(newest.time_ms),
+          shard_.clock().clock_skew_ms()};
 }
 
 Result<void> StateDirectory::BeginKeeping() {
@@ -139,7 +149,7 @@ Result<void> StateDirectory::BeginReplacing() {
 }
 
 Result<void> StateDirectory::Replace() {
-  random_.Fill(history_.data(), history_.size());
+  BeginHistory();
   if (!replacing_) {
     foreign_ = true;
     shard_.durability().set_disk_incomplete(false);

@@ -13,6 +13,7 @@
 #include "store/persistence/clock_file.h"
 #include "store/persistence/persistence_options.h"
 #include "store/shard/shard.h"
+#include "store/snapshot/snapshot_format.h"
 #include "store/wal/wal_format.h"
 
 namespace cloakroom {
@@ -37,6 +38,10 @@ class StateDirectory {
   /// The history id in the snapshot and log headers, which shows that the files belong together.
   [[nodiscard]] const HistoryId& history() const { return history_; }
   void set_history(const HistoryId& history) { history_ = history; }
+  /// Takes a new history id, because the state no longer follows from the earlier files.
+  void BeginHistory() { random_.Fill(history_.data(), history_.size()); }
+  /// The header for a snapshot of the shard's present state.
+  [[nodiscard]] SnapshotHeader HeaderNow() const;
 
   /// `claim` locks the directory for this process, or fails if another process uses it.
   void SetClaim(std::function<Result<void>()> claim) { claim_ = std::move(claim); }
@@ -44,6 +49,8 @@ class StateDirectory {
   /// Locks the directory and removes the files of any other state. Call before starting a snapshot
   /// or a log. Blocks.
   [[nodiscard]] Result<void> BeginKeeping();
+  /// Whether this process has begun to persist the shard here.
+  [[nodiscard]] bool is_kept() const { return keeps_clock_; }
 
   // Replacing the state. All of these block.
 

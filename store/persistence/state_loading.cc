@@ -6,8 +6,8 @@
 #include "store/base/check.h"
 #include "store/base/log.h"
 #include "store/op/op_databases.h"
-#include "store/operations/sessions/user.h"
 #include "store/persistence/clock_file.h"
+#include "store/persistence/past_sessions.h"
 #include "store/rdb/dump_loader.h"
 #include "store/rows/id_scan.h"
 #include "store/rows/ids.h"
@@ -23,7 +23,7 @@ constexpr size_t kSweepUnits = 4096;                // the sweep budget after ea
 
 }  // namespace
 
-StateLoading::StateLoading(Clock& clock, Disk& disk, Shard& shard, const StateDirectory& directory,
+StateLoading::StateLoading(Clock& clock, Disk& disk, Shard& shard, StateDirectory& directory,
                            const PersistenceOptions& options, const CommandImport& import_commands)
     : clock_(clock),
       disk_(disk),
@@ -84,6 +84,7 @@ std::unique_ptr<StateImport> StateLoading::MakeImport() {
 }
 
 Result<bool> StateLoading::Step() {
+  if (session_copy_ != nullptr) return StepSessionCopy();
   // An import needs the clock first, because Redis deadlines are wall-clock times.
   if (import_ != nullptr) {
     TRY(const bool resumed, TryResumeTime());
@@ -97,9 +98,9 @@ Result<bool> StateLoading::Step() {
   if (shard_.keys().RelieveLoading(true)) return true;
   TRY(const bool resumed, TryResumeTime());
   if (!resumed) return true;
-  if (std::exchange(is_old_state_, false)) HandleOldSessions();
   if (options_.first.skips_ids && !options_.first.backup.empty()) SkipLostIds();
-  return false;
+  if (!options_.log) MarkRunWithoutLog();
+  return !past_cause_.empty() && HandlePastSessions();
 }
 
 // Loading the data directory
@@ -129,6 +130,17 @@ Result<bool> StateLoading::StepKept() {
 
 Result<void> StateLoading::EndKept() {
   const bool is_backup = !options_.first.backup.empty();
+  // Set the marker before Finish discards the evidence, so that it survives a crash.
+  const bool loses_records = kept_->goes_back() || kept_->lacks_changes();
+  if (loses_records) TRY_VOID(SetPastMark(disk_, directory_.path(), true));
+  TRY(loaded_.is_marked_past, HasPastMark(disk_, directory_.path()));
+  if (is_backup)
+    past_cause_ = options_.first.is_past ? "the data was restored from an earlier state" : "";
+  else if (loses_records)
+    past_cause_ = kept_->goes_back() ? "the data was rolled back"
+                                     : "the data is from before a damaged snapshot";
+  else if (loaded_.is_marked_past)
+    past_cause_ = "the data is from before a cut of the log, or before a stop that saved nothing";
   // New records will reuse the sequence numbers of discarded ones, so start a new history.
   if (kept_->goes_back()) TRY_VOID(MarkNewHistory(disk_, directory_.path()));
   TRY(loaded_.new_history, HasNewHistoryMark(disk_, directory_.path()));
@@ -153,8 +165,6 @@ Result<void> StateLoading::EndKept() {
   // A restored backup starts a new history, because its source server may have kept writing.
   loaded_.needs_snapshot = loaded_.new_history || is_backup;
   loaded_.is_given = loaded_.new_history || (is_backup && !options_.first.found);
-  const FirstState& first = options_.first;
-  is_old_state_ = recovered.went_back || (is_backup && (first.is_past || first.ends_sessions));
   return {};
 }
 
@@ -244,26 +254,86 @@ void StateLoading::SkipLostIds() {
       skipped.size(), options_.id_margin);
 }
 
-/// An older state contains sessions that have ended since, so users who logged out would be logged
-/// in again. Logs a warning, or ends all sessions if the options say so. The first snapshot
-/// includes that change, so no crash, restart or replica can bring a session back.
-void StateLoading::HandleOldSessions() {
+// Leaving out the sessions of a past state
+
+/// Without a log, the loaded files fall behind with the first logout. If the marker cannot say so
+/// now, it could not during earlier runs either.
+void StateLoading::MarkRunWithoutLog() {
+  if (loaded_.is_marked_past || loaded_.recovered.newest.sequence == 0) return;
+  loaded_.is_marked_past = SetPastMark(disk_, directory_.path(), true).has_value();
+  if (!loaded_.is_marked_past && past_cause_.empty())
+    past_cause_ = "the data is in a directory that cannot record how the last run has ended";
+}
+
+/// Returns true if the sessions must be copied first: see StepSessionCopy.
+bool StateLoading::HandlePastSessions() {
   shard_.BeginIteration();
-  const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
-  const uint64_t live = sessions.CountsOf(nullptr, shard_.now()).live;
-  if (!options_.first.ends_sessions) {
-    Log(LogLevel::kWarning,
-        "Restored an earlier state with {} sessions: those that were logged out or revoked since "
-        "then are LIVE AGAIN. End the sessions of a namespace with SESSION.REVOKEALL, or restore "
-        "the backup with --restore-revoked yes",
-        live);
-    return;
+  if (std::as_const(shard_).keys().sessions().CountsOf(nullptr, shard_.now()).live == 0)
+    return false;
+  if (!options_.restore_revoked) {
+    LogSessionsKept(past_cause_);
+  } else if (!options_.first.inputs.empty()) {
+    LeaveOutSessions(WayBackThrough(options_.first.inputs));
+  } else if (!options_.keeps() && !loaded_.needs_snapshot) {
+    LeaveOutSessions(WayBackThroughDirectory());
+  } else {
+    session_copy_ = std::make_unique<SnapshotWriter>(
+        disk_, shard_.keys(), directory_.HeaderNow(),
+        SnapshotWriter::Options{.path = fmt::format("{}/{}", directory_.path(), kWithSessionsName),
+                                .zstd_level = options_.zstd_level});
   }
-  WriteBatch batch;
-  for (const auto& [ns, counts] : sessions.CountByName(shard_.now(), SIZE_MAX))
-    if (counts.live > 0) RevokeNamespace(sessions, ns->name, shard_.now(), batch);
-  shard_.Commit(batch);
-  Log(LogLevel::kNotice, "Revoked {} restored sessions because --restore-revoked is set", live);
+  return session_copy_ != nullptr;
+}
+
+/// Saves the state with its sessions, because new snapshots soon replace the files that have them.
+/// A failure does not stop the start. Returns false when done.
+bool StateLoading::StepSessionCopy() {
+  const Result<bool> more = session_copy_->Step(kLoadBytes);
+  if (more && *more) return true;
+  session_copy_.reset();
+  const std::string path = Shown(fmt::format("{}/{}", directory_.path(), kWithSessionsName));
+  if (!more) {
+    LeaveOutSessions(fmt::format(
+        "The sessions could not be saved in {} ({}). To keep them, start from a copy of the data "
+        "directory or from a backup, with --restore-revoked no",
+        path, more.error().message));
+    return false;
+  }
+  LeaveOutSessions(fmt::format(
+      "The sessions stay in {0} until you delete it, or another start leaves out sessions. To keep "
+      "them, start in an empty --dir with --restore {0} --restore-revoked no (for several shards, "
+      "--recover-from with that file of each). A replica gets those of its primary anyway",
+      path));
+  return false;
+}
+
+/// For a server that writes nothing to its directory unless a client asks for it.
+std::string StateLoading::WayBackThroughDirectory() const {
+  const std::string& snapshot = loaded_.recovered.snapshot;
+  return fmt::format(
+      "The sessions stay in {} until this server saves a snapshot. To keep them, restart it with "
+      "--restore-revoked no",
+      Shown(snapshot.empty() ? directory_.log_path() : snapshot));
+}
+
+/// Makes a path in the data directory absolute, if possible.
+std::string StateLoading::Shown(std::string_view path) const {
+  const std::string& absolute = options_.first.absolute_directory;
+  if (absolute.empty()) return std::string(path);
+  return absolute + std::string(path.substr(directory_.path().size()));
+}
+
+/// Takes no record, because a cluster's elections compare the nodes' newest records. The state then
+/// differs from other copies of that record, so it begins a new history, which forces full resyncs.
+void StateLoading::LeaveOutSessions(std::string_view way_back) {
+  shard_.BeginIteration();
+  RecordHeader at = shard_.newest();
+  at.time_ms = shard_.now();
+  shard_.Continue(at);
+  LogSessionsLeftOut(EndPastSessions(shard_.keys(), at), past_cause_, way_back);
+  directory_.BeginHistory();
+  // A log lets the marker go, so a snapshot must have the change first.
+  if (options_.log) loaded_.needs_snapshot = true;
 }
 
 }  // namespace cloakroom

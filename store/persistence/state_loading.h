@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "store/base/result.h"
@@ -14,6 +15,7 @@
 #include "store/shard/shard.h"
 #include "store/shard/store_clock.h"
 #include "store/snapshot/recovery.h"
+#include "store/snapshot/snapshot_writer.h"
 #include "store/snapshot/state_import.h"
 
 namespace cloakroom {
@@ -27,7 +29,7 @@ using CommandImport = std::function<std::unique_ptr<StateImport>(const FirstStat
 class StateLoading {
  public:
   /// `import_commands` may be empty if the options name no such file.
-  StateLoading(Clock& clock, Disk& disk, Shard& shard, const StateDirectory& directory,
+  StateLoading(Clock& clock, Disk& disk, Shard& shard, StateDirectory& directory,
                const PersistenceOptions& options, const CommandImport& import_commands);
 
   /// Finds the files to load.
@@ -46,6 +48,7 @@ class StateLoading {
     Recovered recovered;          // `history` has no value for an imported state
     bool new_history = false;     // the marker of MarkNewHistory is set
     bool needs_snapshot = false;  // a snapshot must be durable before the log continues
+    bool is_marked_past = false;  // the marker of SetPastMark is set
     bool is_given = false;        // the operator chose this state over the newest one
   };
   [[nodiscard]] const Loaded& loaded() const { return loaded_; }
@@ -61,12 +64,17 @@ class StateLoading {
   [[nodiscard]] double ElapsedSeconds() const;
   [[nodiscard]] Result<bool> TryResumeTime();
   void SkipLostIds();
-  void HandleOldSessions();
+  void MarkRunWithoutLog();
+  [[nodiscard]] bool HandlePastSessions();
+  [[nodiscard]] bool StepSessionCopy();
+  [[nodiscard]] std::string WayBackThroughDirectory() const;
+  [[nodiscard]] std::string Shown(std::string_view path) const;
+  void LeaveOutSessions(std::string_view way_back);
 
   Clock& clock_;
   Disk& disk_;
   Shard& shard_;
-  const StateDirectory& directory_;
+  StateDirectory& directory_;
   const PersistenceOptions& options_;
   const CommandImport& import_commands_;
 
@@ -75,7 +83,8 @@ class StateLoading {
   StoreClock::State kept_clock_;
   bool time_resumed_ = false;  // ResumeTime was called
   bool waits_for_clock_ = false;
-  bool is_old_state_ = false;  // HandleOldSessions is still to be called
+  std::string_view past_cause_;  // why the state may lack confirmed logouts; empty: it cannot
+  std::unique_ptr<SnapshotWriter> session_copy_;  // writes kWithSessionsName
   int64_t began_us_ = 0;
   int64_t told_us_ = 0;  // when the progress was logged last
   Loaded loaded_;

@@ -36,6 +36,10 @@ uint64_t LogBytesAfter(Disk& disk, const std::string& directory, uint64_t sequen
   return bytes;
 }
 
+uint64_t SequenceOfSnapshot(const std::string& path) {
+  return ParseSnapshotName(path.substr(path.rfind('/') + 1)).value_or(0);
+}
+
 }  // namespace
 
 Recovery::Recovery(Disk& disk, Options options) : disk_(&disk), options_(std::move(options)) {
@@ -124,6 +128,7 @@ Result<bool> Recovery::StepSnapshot(uint64_t bytes, const Target& target) {
   snapshot_history_ = header.history;
   result_.newest = {header.sequence, header.epoch, header.time_ms};
   snapshot_size_bytes_ = snapshot_->size_bytes();
+  result_.snapshot = snapshot_file_.path;
   result_.entries = snapshot_->entries();
   result_.expired = snapshot_->expired();
   target.loaded(result_.newest);
@@ -221,14 +226,25 @@ Result<void> Recovery::CheckEnd() {
 }
 
 /// Checks that the first record after a snapshot belongs to the same history as the snapshot.
-Result<void> Recovery::CheckHistory() const {
+Result<void> Recovery::CheckHistory() {
   const WalReader& reader = log_->reader();
   const WalSegment& segment = reader.segments()[reader.location().segment];
+  first_history_ = segment.header.history;
   if (!snapshot_history_ || segment.header.history == *snapshot_history_) return {};
   return Fail(Code::kDamaged,
               "{} does not belong to {}: it has a different history. Nothing was changed; move the "
               "foreign file away",
               segment.path, snapshot_file_.path);
+}
+
+bool Recovery::lacks_changes() const {
+  if (!damage_) return false;
+  // The first snapshot of a history may have changes without a record, such as ended sessions.
+  const std::optional<HistoryId>& first = snapshot_history_ ? snapshot_history_ : first_history_;
+  const std::optional<HistoryId>& last = log_->reader().history();
+  return (last && last != first) || std::ranges::any_of(damaged_, [this](const std::string& path) {
+           return SequenceOfSnapshot(path) > result_.newest.sequence;
+         });
 }
 
 Result<Recovered> Recovery::Finish() {
@@ -253,7 +269,7 @@ Result<void> Recovery::SetSnapshotsAside() {
   if (later_.empty() && damaged_.empty()) return {};
   for (const std::string& path : damaged_) {
     Log(LogLevel::kWarning, "{} is damaged: renamed to {}.damaged", path, path);
-    const uint64_t last = ParseSnapshotName(path.substr(path.rfind('/') + 1)).value_or(0);
+    const uint64_t last = SequenceOfSnapshot(path);
     if (last > result_.newest.sequence && !result_.went_back)
       Log(LogLevel::kWarning,
           "Only a damaged snapshot had records {} to {}: they are LOST, because no log contains "

@@ -23,6 +23,7 @@ struct Recovered {
   RecordHeader newest;               // sequence 0: there was no state
   std::optional<HistoryId> history;  // no value if there was no state
   WalEnd log;
+  std::string snapshot;       // the path of the loaded snapshot; empty: there was none
   uint64_t entries = 0;       // loaded from the snapshot
   uint64_t expired = 0;       // how many of `entries` had expired by `now`
   uint64_t records = 0;       // replayed after the snapshot
@@ -73,6 +74,8 @@ class Recovery {
 
   /// Whether Finish will discard records or snapshots after `until`.
   [[nodiscard]] bool goes_back() const { return result_.went_back || !later_.empty(); }
+  /// Whether a skipped snapshot had changes that the log does not have. Call after the last Step.
+  [[nodiscard]] bool lacks_changes() const;
 
   /// Prepares the log for new records (see WalRecovery::Finish). Renames damaged snapshots and
   /// those after `until`.
@@ -96,7 +99,7 @@ class Recovery {
   [[nodiscard]] Result<void> OpenLog();
   [[nodiscard]] Result<bool> StepSnapshot(uint64_t bytes, const Target& target);
   [[nodiscard]] Result<bool> StepLog(uint64_t bytes, const Target& target);
-  [[nodiscard]] Result<void> CheckHistory() const;
+  [[nodiscard]] Result<void> CheckHistory();
   [[nodiscard]] bool Keeps(const RecordHeader& header) const;
   [[nodiscard]] TimeMs WallOf(const RecordHeader& header) const {
     return header.time_ms + options_.offsets.At(header.time_ms);
@@ -120,6 +123,7 @@ class Recovery {
   std::optional<WalRecovery> log_;
   std::optional<Error> damage_;  // the error of the newest snapshot that was skipped
   std::optional<HistoryId> snapshot_history_;
+  std::optional<HistoryId> first_history_;  // of the first record that was replayed
   Recovered result_;
 };
 

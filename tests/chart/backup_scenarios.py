@@ -45,7 +45,7 @@ class Backup(RestoreCase):
         backup = {"enabled": True, "sidecar": {**rclone, "args": [*COPY, "/backups", "/offsite"]},
                   "extraVolumes": [{"name": "offsite",
                                     "persistentVolumeClaim": {"claimName": "offsite"}}]}
-        restore = {"enabled": True,
+        restore = {"enabled": True, "options": ["--with-sessions"],
                    "download": {**rclone, "args": [*COPY, "/offsite", "/backups"]}}
         self.install(backup=backup)
         self.start_visitors(4)

@@ -27,6 +27,7 @@ StoreSimulation StoreSimulator::Run() {
 void StoreSimulator::DrawOptions() {
   options_.directory = kDirectory;
   options_.log_name = "log";
+  options_.restore_revoked = false;  // the oracle expects exactly the state of some record
   options_.sync = static_cast<SyncPolicy>(random_.Below(3));
   options_.log_segment_bytes = 2000 + random_.Below(20'000);
   options_.log_reserve_bytes = 500 + random_.Below(4000);

@@ -263,7 +263,7 @@ def backup_and_restore(soak: Soak) -> None:
     with servers.cloakroom("--maxmemory", MAXMEMORY * deployment.shards,
                            "--requirepass", deployment.password("default")) as drill:
         deployment.shell(f"cloakroom-cli backup verify {BACKUPS}\n"
-                         f"cloakroom-cli -p {drill.port} backup restore {BACKUPS}")
+                         f"cloakroom-cli -p {drill.port} backup restore {BACKUPS} --with-sessions")
         client = Client(lambda: deployment.authenticate(drill.connect(), "shop"), soak.ledger,
                         soak.errors, soak.patience_s)
         client.read([*map(copy.copy, crowd + soak.ended)])

@@ -109,9 +109,12 @@ int RunBackupCommand(const Endpoint& endpoint, const std::vector<std::string>& a
   CLI::Option* const paths =
       restore->add_option("PATH", restoring.paths,
                           "A backup, a directory of backups to use the newest, or snapshot files");
-  restore->add_flag(
-      "--no-sessions", restoring.no_sessions,
-      "Skip sessions; otherwise sessions that ended after the backup become valid again");
+  CLI::Option* const with_sessions = restore->add_flag(
+      "--with-sessions", restoring.with_sessions,
+      "Restore the sessions too; those that ended after the backup become valid again");
+  restore->add_flag("--no-sessions")
+      ->description("Leave out the sessions, which is the default")
+      ->excludes(with_sessions);
   restore->add_flag("--restore-passwords", restoring.restore_passwords,
                     "Give existing accounts the backup's passwords; otherwise they keep their own");
   restore

@@ -140,11 +140,19 @@ class TargetConnection {
   std::optional<Link> link_;
 };
 
-Result<RestoreOptions> RestoreOptionsOf(const RestoreArguments& arguments) {
+/// What the tool reports besides the RestoreReport.
+struct RestoreDetails {
+  std::string source;    // the paths of the backup that was chosen
+  std::string accounts;  // one line per account in the backup
+};
+
+Result<RestoreOptions> RestoreOptionsOf(const RestoreArguments& arguments,
+                                        RestoreDetails& details) {
   if (arguments.paths.empty()) return Fail(Code::kInvalid, "PATH is required");
   RestoreOptions options{.snapshots = arguments.paths,
-                         .with_sessions = !arguments.no_sessions,
+                         .with_sessions = arguments.with_sessions,
                          .id_margin = arguments.id_margin.value_or(kIdMarginDefault)};
+  details.source = JoinText(arguments.paths, " ");
   std::error_code ignored;
   if (arguments.paths.size() > 1 || std::filesystem::is_regular_file(arguments.paths[0], ignored))
     return options;
@@ -152,6 +160,7 @@ Result<RestoreOptions> RestoreOptionsOf(const RestoreArguments& arguments) {
   fmt::print(stderr, "verifying {}\n", backup.path);
   if (const Result<void> intact = VerifyBackup(backup); !intact)
     return Fail(Code::kDamaged, "{} is damaged: {}", backup.path, intact.error().message);
+  details.source = backup.path;
   options.snapshots.clear();
   for (const auto& file : backup.manifest->files) options.snapshots.push_back(backup.PathOf(file));
   options.settings = backup.manifest->settings;
@@ -181,14 +190,13 @@ Result<std::string> MergeAccounts(TargetConnection& connection, bool restores_pa
   return lines;
 }
 
-/// Runs the restore and shows its progress. `accounts` receives one report line per account in the
-/// backup.
+/// Runs the restore and shows its progress.
 Result<RestoreReport> RestoreWithProgress(const RestoreArguments& arguments, Clock& clock,
                                           TargetConnection& connection, TargetShards& target,
-                                          std::string& accounts) {
-  TRY(RestoreOptions options, RestoreOptionsOf(arguments));
+                                          RestoreDetails& details) {
+  TRY(RestoreOptions options, RestoreOptionsOf(arguments, details));
   options.merge_accounts = [&](std::map<std::string, std::string>& settings) -> Result<void> {
-    TRY(accounts, MergeAccounts(connection, arguments.restore_passwords, settings));
+    TRY(details.accounts, MergeAccounts(connection, arguments.restore_passwords, settings));
     return {};
   };
   Progress progress("");
@@ -226,10 +234,10 @@ Result<void> RunBackupRestore(Endpoint endpoint, const RestoreArguments& argumen
                          [&connection](const auto& commands) { return connection.Call(commands); },
                          [](TimeMs span_ms) { poll(nullptr, 0, static_cast<int>(span_ms)); }};
   TargetShards target(link, std::make_unique<UvRandom>()->Next());
-  std::string accounts;
+  RestoreDetails details;
   Result<RestoreReport> report =
       arguments.abort ? AbortRestore(target)
-                      : RestoreWithProgress(arguments, clock, connection, target, accounts);
+                      : RestoreWithProgress(arguments, clock, connection, target, details);
   if (!report && target.IsAnyMarked())
     report.error().message +=
         "\nThe target answers LOADING until the same restore is run again, or `backup restore "
@@ -241,12 +249,18 @@ Result<void> RunBackupRestore(Endpoint endpoint, const RestoreArguments& argumen
     fmt::print("Policies, sequences and blocks stay, also those of the backup.\n");
     return {};
   }
-  fmt::print("{}Sequences have skipped {} ids.\n{}\n", accounts,
-             arguments.id_margin.value_or(kIdMarginDefault),
-             arguments.no_sessions
-                 ? "Sessions were left out, so everybody must log in again."
-                 : "Sessions that ended after the backup have come back. SESSION.REVOKEALL ends "
-                   "those of a namespace; --no-sessions leaves all out.");
+  fmt::print("{}Sequences have skipped {} ids.\n", details.accounts,
+             arguments.id_margin.value_or(kIdMarginDefault));
+  if (arguments.with_sessions)
+    fmt::print(
+        "Sessions that ended after the backup have come back. SESSION.REVOKEALL ends those of a "
+        "namespace.\n");
+  else
+    fmt::print(
+        "Sessions were left out, so everybody must log in again. They stay in {} for as long as "
+        "you keep that backup. To keep them, restore it into an empty target with "
+        "--with-sessions.\n",
+        details.source);
   PrintKeptBlocks(report->blocks);
   return {};
 }

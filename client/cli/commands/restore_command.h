@@ -11,7 +11,7 @@ namespace cloakroom {
 
 struct RestoreArguments {
   std::vector<std::string> paths;  // a backup, a directory of backups, or snapshot files
-  bool no_sessions = false;
+  bool with_sessions = false;
   bool restore_passwords = false;
   std::optional<int64_t> id_margin;
   bool abort = false;

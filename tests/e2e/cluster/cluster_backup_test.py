@@ -15,6 +15,8 @@ from on_disk import info, tool, wait_for
 from resp import ReplyError
 from slow import slow
 
+KEEP_SESSIONS = ("--restore-revoked", "no")
+
 
 class ClusterBackupTest(ShardsCase):
     def back_up(self, nodes: list[Node]) -> str:
@@ -45,7 +47,7 @@ class ClusterBackupTest(ShardsCase):
         _, backup = sorted(folder.iterdir())
         manifest = json.loads((backup / "manifest.json").read_text())
         self.assertEqual(manifest["settings"]["cluster-multi"], "split")
-        with servers.cloakroom("--recover-from", *backup.glob("*.img")) as server:
+        with servers.cloakroom(*KEEP_SESSIONS, "--recover-from", *backup.glob("*.img")) as server:
             client = server.connect()
             self.addCleanup(client.close)
             wait_for(lambda: info(client, "loading") == "0")
@@ -90,7 +92,8 @@ class ClusterBackupTest(ShardsCase):
         for node in nodes:
             node.kill()
 
-        with self.subTest("one server"), servers.cloakroom("--restore", backup) as server:
+        restore = ("--restore", backup, *KEEP_SESSIONS)
+        with self.subTest("one server"), servers.cloakroom(*restore) as server:
             client = server.connect()
             self.addCleanup(client.close)
             wait_for(lambda: info(client, "loading") == "0")
@@ -101,7 +104,7 @@ class ClusterBackupTest(ShardsCase):
             nodes = [Node() for _ in range(4)]
             for node in nodes:
                 self.addCleanup(self.end, node)
-            nodes[0].start("--restore", backup)
+            nodes[0].start(*restore)
             wait_for(lambda: nodes[0].info("loading") == "0")
             nodes[0].manage("create")
             self.add(nodes[0], nodes[1:])

@@ -1,13 +1,16 @@
 """A new cluster from the directories and backups of one that was lost while slots moved."""
 
+import contextlib
 import os
 import pathlib
 import subprocess
 import tempfile
 import time
+import typing
 import unittest
 
-from clusters import Node, ShardsCase, is_level, nodes_of
+import servers
+from clusters import Node, ShardsCase, are_whole, is_level, nodes_of, primary_of
 from holdings import Holdings, call_all
 from on_disk import tool, wait_for
 from slow import slow
@@ -82,7 +85,7 @@ class ClusterRecoveryTest(ShardsCase):
         self.assertRegex(self.refusal(giver.folder), r"missing: shard 1, \d+ slots \(\d+")
         for paths in (folders, [giver.folder, backup]):
             with self.subTest(paths):
-                first = self.begin("--recover-from", *paths)
+                first = self.begin("--restore-revoked", "no", "--recover-from", *paths)
                 wait_for(lambda: is_level(first, 1))
                 client = self.connect(self.add_shard(first))
                 self.assertEqual(client.call("MGET", *KEYS), [b"new", None] * (len(KEYS) // 2))
@@ -192,6 +195,80 @@ class ClusterRecoveryTest(ShardsCase):
         nodes[2].start("--recover-until", before)
         self.check_users(nodes[0])
         self.assertGreater(nodes[0].call("ID.NEXT", "web"), 1_000_010)
+
+    def live(self, node: Node, tokens: typing.Iterable[bytes]) -> set[bytes]:
+        return {token for token in tokens if node.insist("SESSION.GET", token)}
+
+    def recovered_sessions(self, tokens: typing.Iterable[bytes], *arguments: str) -> set[bytes]:
+        with servers.cloakroom(*arguments) as server:
+            wait_for(lambda: "Ready to accept" in server.log())
+            with contextlib.closing(server.connect()) as client:
+                return {token for token in tokens if client.call("SESSION.GET", token)}
+
+    def test_only_inputs_that_may_lack_logouts_lose_their_sessions(self) -> None:
+        first, second = self.grow(2, 0)
+        tokens = {first.call("SESSION.CREATE", "web", user)[1] for user in range(16)}
+        before = moment()
+        first.call("SET", "later", 1)
+        for node in (first, second):
+            node.call("BACKUP", "own.img")
+        for node in (first, second):
+            node.kill()
+        folders, backup = (first.folder, second.folder), f"{second.folder}/backups/own.img"
+        of_second = self.recovered_sessions(tokens, "--restore", backup, "--restore-revoked", "no")
+        self.assertTrue(set() < of_second < tokens)
+        for paths, options, wanted in (
+                (folders, (), tokens),
+                (folders, ("--restore-revoked", "yes"), set()),
+                (folders, ("--recover-until", before), set()),
+                (folders, ("--recover-until", "2200-01-01 00:00:00"), tokens),
+                ((first.folder, backup), (), tokens - of_second),
+                ((first.folder, backup), ("--restore-revoked", "no"), tokens),
+                ((f"{first.folder}/backups/own.img", backup), (), set())):
+            with self.subTest(paths=paths, options=options):
+                self.assertEqual(
+                    self.recovered_sessions(tokens, *options, "--recover-from", *paths), wanted)
+
+    def test_rollback_in_place_leaves_out_the_sessions_of_all_shards(self) -> None:
+        nodes = self.grow(2, 0)
+        tokens = {nodes[0].call("SESSION.CREATE", "web", user)[1] for user in range(16)}
+        before = moment()
+        nodes[0].call("SESSION.DESTROY", *tokens)
+        for node in nodes:
+            node.kill()
+        for node in nodes:
+            node.start("--recover-until", before)
+        wait_for(lambda: all(is_level(node, 2) for node in nodes))
+        self.assertEqual(self.live(nodes[0], tokens), set())
+        files = [f"{node.folder}/with-sessions.img" for node in nodes]
+        self.assertEqual(
+            self.recovered_sessions(tokens, "--restore-revoked", "no", "--recover-from", *files),
+            tokens)
+
+    def test_node_without_a_log_takes_the_sessions_of_its_shard_after_a_crash(self) -> None:
+        no_log = ("--appendonly", "no")
+        nodes = self.form(3, *no_log)
+        kept, ended = (nodes[0].call("SESSION.CREATE", "web", user)[1] for user in ("ana", "ben"))
+        for node in nodes:
+            wait_for(lambda: "live=2," in node.call("INFO", "sessions").decode())
+            node.call("SAVE")
+        nodes[0].call("SESSION.DESTROY", ended)
+        crashed = primary_of(nodes)
+        crashed.kill()
+        crashed.start(*no_log)
+        wait_for(lambda: "Sessions were left out" in crashed.server.log() and are_whole(nodes))
+        wait_for(lambda: "live=1," in crashed.call("INFO", "sessions").decode())
+        self.assertEqual(self.live(crashed, (kept, ended)), {kept})
+
+        for node in nodes:
+            node.call("SAVE")
+        for node in nodes:
+            node.kill()
+        self.assertEqual(self.recovered_sessions([kept], "--recover-from", crashed.folder), set())
+        for node in nodes:
+            node.start(*no_log)
+        wait_for(lambda: are_whole(nodes))
+        self.assertEqual(self.live(crashed, (kept, ended)), set())
 
     @slow
     def test_rollback_is_not_undone_by_a_node_that_joined_later(self) -> None:

@@ -82,11 +82,12 @@ class RestoreTest(ShardsCase):
 
         nodes = self.grow(3, 0)
         nodes[0].call("CLUSTER", "DEDICATE", 2, "FRIENDS")
-        self.assertIn("Sessions that ended after the backup", self.restore(nodes[1]))
+        self.assertIn("Sessions that ended after the backup",
+                      self.restore(nodes[1], "--with-sessions"))
         self.assertEqual(len(nodes[2].call("SESSION.LIST", "put", "ana")[1]), 8)
         self.create(nodes[0])
         back, back_client = self.serve()
-        self.assertIn("CONFIG REWRITE", self.restore(back, "--id-margin", "5"))
+        self.assertIn("CONFIG REWRITE", self.restore(back, "--with-sessions", "--id-margin", "5"))
         for target, margin in ((self.connect(nodes[0]), 1_000_000), (back_client, 1_000_005)):
             self.assertEqual(target.call("ID.NEXT", "web"), tables.last + margin + 1)
             holdings.check_keys(target)
@@ -157,7 +158,8 @@ class RestoreTest(ShardsCase):
         client.call("FLUSHALL")
         for table in ("users", "friends"):
             self.run_tool(self.command(server, "table", "drop", table, "web", "--yes"))
-        self.assertRegex(self.restore(server), "1499 blocks.* 1 session .*\nFor 1 user, .*longer")
+        self.assertRegex(self.restore(server, "--with-sessions"),
+                         "1499 blocks.* 1 session .*\nFor 1 user, .*longer")
         self.assertEqual([client.call("SESSION.GET", each) is None for each in (ana, eve)],
                          [False, True])
         self.assertIn(b"BLOCKED", client.raw("SESSION.CREATE", "web", "eve"))
@@ -199,7 +201,7 @@ class RestoreTest(ShardsCase):
         wait_for(lambda: nodes_of([heir], 1) == [heir] and heir.info("role") == "master")
         self.assert_loading(self.connect(heir))
         self.assertIn("during the restore", str(heir.status()["warnings"]))
-        self.assertIn("unfinished restore", self.restore(heir, "--no-sessions", code=1))
+        self.assertIn("unfinished restore", self.restore(heir, "--with-sessions", code=1))
         self.restore(heir)
         self.assertEqual(heir.call("DBSIZE"), 100)
 

@@ -33,7 +33,7 @@ class DivergedTest(ReplicaCase):
         return sorted(pathlib.Path(folder).glob("diverged-*"))
 
     def assert_restored(self, copy: pathlib.Path, state: dict) -> None:
-        _, restored = self.start("--restore", copy)
+        _, restored = self.start("--restore", copy, "--restore-revoked", "no")
         wait_for(lambda: info(restored, "persistence")["loading"] == "0")
         self.assertEqual(dump(restored), state)
         session = restored.call("SESSION.GET", TOKEN)
@@ -143,7 +143,8 @@ class DivergedTest(ReplicaCase):
         backup = pathlib.Path(server.folder, "backups", "nightly.img")
         kill(server)
         for _ in range(3):
-            again, primary = self.start("--restore", backup, port=server.port)
+            again, primary = self.start("--restore", backup, "--restore-revoked", "no",
+                                        port=server.port)
             self.wait_level(primary, replica)
             self.assertGreater(replica.call("DBSIZE"), 0)
             kill(again)

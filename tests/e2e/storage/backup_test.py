@@ -102,7 +102,7 @@ class Backups(InFolder):
                 client = self.start("--restore", backup, "--restore-revoked", revoked, folder=other)
                 lives = revoked == "no"
                 wait_for(lambda: "Ready to accept connections" in self.server.log())
-                self.assertEqual("--restore-revoked yes" in self.server.log(), lives)
+                self.assertEqual("LIVE AGAIN" in self.server.log(), lives)
                 self.assertEqual(client.call("SESSION.GET", token) is not None, lives)
                 self.server.stop()
                 client = self.start(folder=other)
@@ -116,10 +116,9 @@ class Backups(InFolder):
                                      "they are ended once, not at each start")
                 self.server.stop()
 
-    def test_restore_revoked_option_requires_restore_and_a_valid_value(self) -> None:
+    def test_restore_revoked_option_requires_a_valid_value(self) -> None:
         port = servers.free_port()
-        for words, said in ((("--restore-revoked", "yes"), "needs --restore"),
-                            (("--restore", "x", "--restore-revoked", "x"), "must be yes or no"),
+        for words, said in ((("--restore", "x", "--restore-revoked", "x"), "must be yes or no"),
                             (("--restore", "x", "--restore-revoked"), "needs a value")):
             code, text = tool(self.folder, "--port", port, *words)
             self.assertEqual((code, said in text), (1, True), text)

@@ -121,7 +121,8 @@ class ClockTest(ReplicaCase):
             self.log_in(primary)
             self.wait_level(primary, replica)
             replica.call("BACKUP", "all.img")
-            _, restored = self.start("--restore", f"{other.folder}/backups/all.img")
+            _, restored = self.start("--restore", f"{other.folder}/backups/all.img",
+                                     "--restore-revoked", "no")
             wait_for(lambda client=restored: info(client, "persistence")["loading"] == "0")
             self.assert_logged_in(restored)
 

@@ -52,7 +52,7 @@ class Cron(InFolder):
         return self.connect(servers.redis("--dir", self.copied(file)))
 
     def restored(self, file: pathlib.Path) -> Connection:
-        return self.connect(servers.cloakroom(folder=self.copied(file)))
+        return self.connect(servers.cloakroom("--restore-revoked", "no", folder=self.copied(file)))
 
     def background(self, client: Connection, *words: str) -> None:
         client.call(*words)

@@ -225,7 +225,7 @@ class ImageTest(InFolder):
         self.assertEqual(code, 1, text)
         self.assertIn("holds a snapshot or a log already", text)
         with tempfile.TemporaryDirectory() as other:
-            client = self.start("--restore", backup, folder=other)
+            client = self.start("--restore", backup, "--restore-revoked", "no", folder=other)
             self.check(client, token)
             self.server.stop()
             self.check(self.start(folder=other), token)

@@ -82,9 +82,9 @@ class OneShard(InFolder):
         yield self.replica()
         target, client = self.another()
         with tempfile.TemporaryDirectory() as folder:
-            for server, verb in ((self.server, "create"), (target, "restore")):
+            for server, *verb in ((self.server, "create"), (target, "restore", "--with-sessions")):
                 subprocess.run([servers.BUILD / "cloakroom-cli", "-p", str(server.port), "backup",
-                                verb, folder], check=True, stdout=subprocess.DEVNULL, timeout=120)
+                                *verb, folder], check=True, stdout=subprocess.DEVNULL, timeout=120)
         yield client
         yield (client := self.restart(*self.OPTIONS))
         client.call("SAVE")

@@ -102,7 +102,8 @@ def serve(data: pathlib.Path) -> Iterator[Connection]:
         elif data.name == "backup.tgz":
             server = running.enter_context(servers.cloakroom("--save", ""))
             subprocess.run([*servers.EMULATOR, servers.BUILD / "cloakroom-cli", "-p",
-                            str(server.port), "backup", "restore", folder], check=True)
+                            str(server.port), "backup", "restore", folder, "--with-sessions"],
+                           check=True)
             client = server.connect()
         else:
             client = running.enter_context(servers.cloakroom("--save", "", folder=folder)).connect()

@@ -122,9 +122,14 @@ void ExpectValue(World& world, std::string_view wanted) {
   if (found != wanted) world.Problem("the key is \"{}\" instead of \"{}\"", found, wanted);
 }
 
-/// Creates a shard of three nodes, and sets a key to "good" and then to "bad". Returns the sequence
-/// number of the last record before the bad write.
-uint64_t MakeMistake(World& world) {
+void ExpectSession(World& world, const std::string& token, bool is_wanted) {
+  if (RespClient(world).Insist({"SESSION.GET", token}).is_null() == is_wanted)
+    world.Problem("the session {}", is_wanted ? "is lost" : "has survived a rollback");
+}
+
+/// Creates a shard of three nodes and a session, and sets a key to "good" and then to "bad".
+/// Returns the sequence number of the last record before the bad write.
+uint64_t MakeMistake(World& world, std::string& token) {
   Bootstrap(world, 3);
   RespClient client(world);
   client.Insist({"CLUSTER", "SET", "SHARDS", "1"});
@@ -132,6 +137,7 @@ uint64_t MakeMistake(World& world) {
   world.Await(30'000, [&] { return world.topology().shards.front().replicas.size() == 3; });
   AwaitLevelShards(world, 1);
   world.Sleep(1500);
+  token = client.Insist({"SESSION.CREATE", "web", "ana"}).At(1).text;
   client.Insist({"SET", "key", "good"});
   Host* const primary = world.PrimaryOf("key");
   const uint64_t before = primary == nullptr ? 0 : primary->shard().newest().sequence;
@@ -141,7 +147,8 @@ uint64_t MakeMistake(World& world) {
 }
 
 void RollBackShard(World& world) {
-  const uint64_t before = MakeMistake(world);
+  std::string token;
+  const uint64_t before = MakeMistake(world, token);
   const std::vector<Host*> old = world.Members();
   // Add one or two nodes. Two new nodes can form a quorum with a single old one.
   std::vector<Host*> later;
@@ -173,15 +180,20 @@ void RollBackShard(World& world) {
   world.Heal();
   AwaitLevelShards(world, 1);
   ExpectValue(world, "good");
+  ExpectSession(world, token, false);
   // A write made after the rollback has finished must survive the next restart.
   RespClient(world).Insist({"SET", "key", "new"});
+  const std::string fresh = RespClient(world).Insist({"SESSION.CREATE", "web", "ana"}).At(1).text;
   world.Sleep(2500);
   RestartAll(world);
   ExpectValue(world, "new");
+  ExpectSession(world, token, false);
+  ExpectSession(world, fresh, true);
 }
 
 void RollBackOneReplica(World& world) {
-  const uint64_t before = MakeMistake(world);
+  std::string token;
+  const uint64_t before = MakeMistake(world, token);
   Host* const primary = world.PrimaryOf("key");
   if (primary == nullptr) return world.Problem("the shard has no primary");
   Host* replica = primary;
@@ -198,6 +210,7 @@ void RollBackOneReplica(World& world) {
   world.Await(5000, [&] { return replica->shard().newest().sequence > before; });
   RestartAll(world);
   ExpectValue(world, "bad");
+  ExpectSession(world, token, true);
 }
 
 void ExpectAtAllNodes(World& world, std::string_view warning, bool is_shown) {

@@ -148,7 +148,7 @@ TEST_F(DiskSpaceTest, ShutdownSnapshotDeletesAnOlderOneIfSpaceIsShort) {
   StartWithTwoSnapshots(kMb / 2);
   const uint64_t last = node.Put("a");
   ASSERT_TRUE(node.persistence->SaveNow());
-  EXPECT_THAT(node.Files(), ElementsAre(newer, SnapshotName(last)));
+  EXPECT_THAT(node.Files(), ElementsAre(newer, SnapshotName(last), "may-lack-logouts"));
 }
 
 TEST_F(DiskSpaceTest, LogKeptForADisconnectedReplicaIsBoundedAndFreedOnAFullDisk) {

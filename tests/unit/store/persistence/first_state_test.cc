@@ -157,7 +157,7 @@ size_t SessionsOf(const Shard& shard, std::string_view user) {
 }
 
 // Users who were logged out after the backup must not be logged in again. This also holds after a
-// crash and after later starts without the option.
+// crash and after later starts with the other value of the option.
 TEST_F(FirstStateTest, ABackupMayLoseItsSessions) {
   ASSERT_TRUE(node.Start());
   SeededRandom random(5);
@@ -181,10 +181,11 @@ TEST_F(FirstStateTest, ABackupMayLoseItsSessions) {
     ASSERT_TRUE(node.machine.disk.SyncDirectoryNow("/"));
     node.options.directory = directory;
     node.options.first.backup = "/backup.img";
-    node.options.first.ends_sessions = ends;
+    node.options.restore_revoked = ends;
     ASSERT_TRUE(node.Start());
     EXPECT_EQ(SessionsOf(*node.shard, "ana"), ends ? 0 : 1);
     node.options.first = {};
+    node.options.restore_revoked = !ends;
     ASSERT_TRUE(node.Start());
     EXPECT_EQ(SessionsOf(*node.shard, "ana") + SessionsOf(*node.shard, "bob"), ends ? 0 : 2);
     EXPECT_TRUE(node.Has("key"));

@@ -1,0 +1,38 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "store/base/result.h"
+#include "store/env/disk.h"
+#include "store/keyspace/keyspace.h"
+#include "store/op/op.h"
+
+namespace cloakroom {
+
+// A *past* state is one that may lack confirmed logouts. It comes back without its sessions, unless
+// PersistenceOptions::restore_revoked is off. Every backup is a past state. A data directory holds
+// one while it has the marker file `may-lack-logouts`.
+
+/// Creates or removes the marker, durably. Blocks.
+[[nodiscard]] Result<void> SetPastMark(Disk& disk, const std::string& directory, bool is_past);
+[[nodiscard]] Result<bool> HasPastMark(Disk& disk, const std::string& directory);
+
+/// The backup in the data directory that keeps a past state with its sessions.
+inline constexpr std::string_view kWithSessionsName = "with-sessions.img";
+
+/// Revokes the sessions of all namespaces as of `at`, without a log record. Returns their number.
+uint64_t EndPastSessions(Keyspace& keys, const RecordHeader& at);
+
+/// Logs that `count` sessions were left out.
+///   cause     why the state may lack logouts
+///   way_back  where the sessions still are, for how long, and how to get them back
+void LogSessionsLeftOut(uint64_t count, std::string_view cause, std::string_view way_back);
+/// The `way_back` for a start from `inputs`, which the server only reads.
+[[nodiscard]] std::string WayBackThrough(const std::vector<std::string>& inputs);
+/// Logs that a past state keeps its sessions, as the operator has asked.
+void LogSessionsKept(std::string_view cause);
+
+}  // namespace cloakroom
