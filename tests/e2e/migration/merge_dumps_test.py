@@ -30,7 +30,8 @@ class MergeDumpsTest(unittest.TestCase):
         return printed
 
     def restored(self):
-        server = self.enterContext(servers.cloakroom("--restore", f"{self.folder}/all.img"))
+        server = self.enterContext(servers.cloakroom("--restore", f"{self.folder}/all.img",
+                                                     "--restore-revoked", "no"))
         client = self.enterContext(contextlib.closing(server.connect()))
         wait_for(lambda: info(client, "loading") == "0")
         return client
