@@ -31,8 +31,8 @@ class AckDemand {
     if (asked_) [[unlikely]] {
       asked_.reset();
       awaited_.clear();
-      sync_for_ = SyncFor::kReply;
     }
+    sync_for_ = SyncFor::kReply;
     unasked_ = awaits_readers_ = false;
   }
   /// Records a write and the level that its policy requires: see CommandContext::ack.
@@ -54,7 +54,7 @@ class AckDemand {
     return unasked_ ? std::max(usual, asked_.value_or(usual)) : asked_.value_or(usual);
   }
 
-  /// Keeps this reply's fsync from delaying other clients' writes. Precondition: asks().
+  /// Keeps this reply's fsync from delaying other clients' reads and writes.
   void SyncInBackground() { sync_for_ = SyncFor::kBackground; }
   [[nodiscard]] SyncFor sync_for() const { return sync_for_; }
 

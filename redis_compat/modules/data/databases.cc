@@ -4,6 +4,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/database_index.h"
 #include "redis_compat/modules/sessions/session_waits.h"
+#include "store/sessions/session_space.h"
 
 namespace cloakroom {
 namespace {
@@ -48,6 +49,7 @@ Result<void> FlushAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(ParseFlushMode(ctx, args));
   TRY(const bool is_complete, AwaitDepartures(ctx, "", ""));
   ctx.batch.FlushAll();
+  if (ctx.keys.sessions().table().size() > 0) ctx.batch.Require(AckLevel::kSafe);
   return is_complete ? reply.Ok() : ReplyEnded(0, false, reply);
 }
 

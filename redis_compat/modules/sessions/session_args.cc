@@ -136,4 +136,41 @@ void ApplyAckPolicy(CommandContext& ctx, const PresentedToken& token) {
     ApplyAckPolicy(ctx, space.namespaces().MostReplicas());
 }
 
+namespace {
+
+void WaitForLogoutLevel(CommandContext& ctx, AckLevel level) {
+  ctx.ends_login = true;
+  if (!ctx.shard.durability().has_journal()) return;
+  if (level == AckLevel::kSafe) ctx.ack = AckLevel::kDisk;
+  ctx.executor.acks().SyncInBackground();
+}
+
+/// The highest level among the namespaces that can have had the session of `token`.
+AckLevel LogoutLevelOf(const SessionSpace& space, const PresentedToken& token, TimeMs now) {
+  if (!space.namespaces().has_acks()) [[likely]]
+    return LogoutLevel(space.PolicyOf(nullptr));
+  if (const SessionSpace::Found found = space.Find(token.key, now); found.entry != nullptr)
+    return LogoutLevel(space.PolicyOf(&space.NamespaceOf(found.view)));
+  AckLevel level = AckLevel::kReplicas;
+  space.namespaces().ForEachByName([&](const Namespace& ns) {
+    if (ns.name != kDefaultNamespace) level = LogoutLevel(space.PolicyOf(&ns));
+    return level != AckLevel::kSafe;
+  });
+  return level;
+}
+
+}  // namespace
+
+void WaitUntilFinal(CommandContext& ctx, std::string_view ns) {
+  const SessionSpace& space = ctx.keys.sessions();
+  const SessionPolicy& policy = space.PolicyOf(space.FindNamespace(ns));
+  ApplyAckPolicy(ctx, policy);
+  WaitForLogoutLevel(ctx, LogoutLevel(policy));
+}
+
+void WaitUntilFinal(CommandContext& ctx, const PresentedToken& token) {
+  ApplyAckPolicy(ctx, token);
+  WaitForLogoutLevel(ctx, LogoutLevelOf(ctx.keys.sessions(), token, ctx.now));
+}
+
 }  // namespace cloakroom

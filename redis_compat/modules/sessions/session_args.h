@@ -107,4 +107,10 @@ void ApplyAckPolicy(CommandContext& ctx, const SessionPolicy& policy);
 void ApplyAckPolicy(CommandContext& ctx, std::string_view ns);
 void ApplyAckPolicy(CommandContext& ctx, const PresentedToken& token);
 
+/// Like ApplyAckPolicy, for a command that ends a login or must be as final. Its reply also waits
+/// for the in-sync replicas, and for fsync unless `ack` names a lower level. Call it even if the
+/// command has no effect, because it may repeat one whose reply was lost.
+void WaitUntilFinal(CommandContext& ctx, std::string_view ns);
+void WaitUntilFinal(CommandContext& ctx, const PresentedToken& token);
+
 }  // namespace cloakroom

@@ -81,7 +81,7 @@ Result<void> SessionBlock(CommandContext& ctx, Args args, Reply& reply) {
   if (AsksToConfirm(ctx, args[1], args[2], reply)) return {};
   const SessionSpace& space = ctx.keys.sessions();
   if (space.Owns(SlotOf(args[2]))) TRY_VOID(StoreBlock(ctx, args[1], args[2], options));
-  ApplyAckPolicy(ctx, args[1]);
+  WaitUntilFinal(ctx, args[1]);
   return ReplyEnded(
       EndSessionsOfBlocked(space, args[1], args[2], ctx.now, ctx.batch, ctx.client.auth.user),
       is_complete, reply);

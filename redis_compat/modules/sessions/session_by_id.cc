@@ -117,8 +117,10 @@ Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
     TRY_VOID(others.AgreeToPut(id.ns, TokenOfId(space, id, ctx.now), saved->user));
     if (others.NeedsEvictions()) others.Evict(saved->key);
   }
-  if (saved->has_ended) ctx.ends_login = true;
-  if (saved->is_login || saved->has_ended) ApplyAckPolicy(ctx, id.ns);
+  if (saved->has_ended)
+    WaitUntilFinal(ctx, id.ns);
+  else if (saved->is_login)
+    ApplyAckPolicy(ctx, id.ns);
   reply.Array(2);
   reply.Bulk(id.text);
   return reply.Bulk(HandleText(saved->handle));

@@ -93,15 +93,6 @@ NamedSession FindNamed(CommandContext& ctx, std::string_view ns, std::string_vie
 
 }  // namespace
 
-void WaitUntilFinal(CommandContext& ctx, std::string_view ns) {
-  const SessionSpace& space = ctx.keys.sessions();
-  const SessionPolicy& policy = space.PolicyOf(space.FindNamespace(ns));
-  ApplyAckPolicy(ctx, policy);
-  if (ctx.ack || !SyncsRevocations(policy) || !ctx.shard.durability().has_journal()) return;
-  ctx.ack = AckLevel::kDisk;
-  ctx.executor.acks().SyncInBackground();
-}
-
 Result<void> CheckCapacityToRevoke(const CommandContext& ctx, std::string_view ns) {
   constexpr size_t kNamespacesMax = 1024;
   if (!MemoryIsFull(ctx)) return {};
@@ -168,7 +159,7 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   }
   if (options.except && !separated && !others.IsRenewedElsewhere())
     except = FindNamed(ctx, args[1], args[2], *options.except, true);
-  options.no_sync ? ApplyAckPolicy(ctx, args[1]) : WaitUntilFinal(ctx, args[1]);
+  WaitUntilFinal(ctx, args[1]);
   const size_t ended = options.all ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch,
                                                 by, ctx.shard.evictor().IsStuck())
                                    : RevokeHandles(space, args[1], args[2], *options.handles,

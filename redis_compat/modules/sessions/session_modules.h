@@ -59,8 +59,6 @@ Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionNamespaces(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply);
-/// Holds the reply to a revocation or an update as the policy says, and until fsync.
-void WaitUntilFinal(CommandContext& ctx, std::string_view ns);
 
 // session_scan.cc: commands that page through a namespace
 Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply);

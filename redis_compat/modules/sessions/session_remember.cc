@@ -31,7 +31,7 @@ Result<void> SessionRemember(CommandContext& ctx, Args args, Reply& reply) {
   const auto secret = RememberSession(space, token, {seconds * kSecondMs, options.secret}, ctx.now,
                                       ctx.random, ctx.batch);
   if (!secret) return Refuse(ctx, secret.error(), reply);
-  ApplyAckPolicy(ctx, token);
+  seconds == 0 ? WaitUntilFinal(ctx, token) : ApplyAckPolicy(ctx, token);
   if (!*secret) return reply.Null();
   reply.Map(2);
   reply.Pair("secret", (*secret)->secret);
@@ -109,7 +109,7 @@ Result<void> SessionForget(CommandContext& ctx, Args args, Reply& reply) {
       AddEnd(space, space.NamespaceOf(found->view), found->key, SessionEnd::kDestroyed, ctx.now,
              ctx.batch);
   }
-  ApplyAckPolicy(ctx, args[1]);
+  WaitUntilFinal(ctx, args[1]);
   return ReplyEnded(has_ended ? 1 : 0, is_complete, reply);
 }
 

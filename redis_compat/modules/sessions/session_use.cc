@@ -196,8 +196,7 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
   if (!version && options.logout && OtherShards(ctx, options).EndSeparated(token))
     return reply.Error(version.error());
   if (!version) return Refuse(ctx, version.error(), reply);
-  ctx.ends_login = options.logout;
-  if (ctx.ends_login) ApplyAckPolicy(ctx, token);
+  if (options.logout) WaitUntilFinal(ctx, token);
   return reply.Integer(*version);
 }
 
@@ -240,9 +239,9 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   // policy to all tokens, so that the reply's timing reveals nothing about other applications'
   // tokens.
   if (options.ns)
-    ApplyAckPolicy(ctx, *options.ns);
+    WaitUntilFinal(ctx, *options.ns);
   else
-    for (const PresentedToken& token : tokens) ApplyAckPolicy(ctx, token);
+    for (const PresentedToken& token : tokens) WaitUntilFinal(ctx, token);
   // Skip tokens whose slot began to migrate during the wait. EndSuccessors() has already ended
   // their sessions.
   if (has_waited)

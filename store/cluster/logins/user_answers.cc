@@ -213,7 +213,7 @@ bool UserAnswers::Evict(NodeId from, const UserMessage& message) {
   progress.ended.insert(progress.ended.end(), answer.sessions.begin(), answer.sessions.end());
   // List all sessions ended so far, because an earlier answer may have been lost.
   answer.sessions = progress.ended;
-  Reply(from, answer, CrossShardLevel(sessions, message.ns, false));
+  Reply(from, answer, LogoutLevel(sessions.PolicyOf(ns)));
   return true;
 }
 

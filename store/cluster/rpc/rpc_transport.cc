@@ -20,7 +20,7 @@ void RpcTransport::Dispatch(bool serves) {
 }
 
 void RpcTransport::After(AckLevel level, std::function<void()> action) {
-  held_.emplace(std::pair(level, context_.Await(level)), std::move(action));
+  held_.emplace(std::pair(level, context_.Await(level, SyncFor::kBackground)), std::move(action));
 }
 
 void RpcTransport::Send(NodeId to, NodeMessageKind kind, std::string payload, AckLevel level) {

@@ -120,7 +120,7 @@ Amount EndTimedOut(const SessionSpace& space, const QuotaChange& change, std::st
     if (!lacking.any() || evicted.size() >= kEvictedListedMax) break;
     if (!space.IsOpen(device.key.slot()) || std::ranges::count(evicted, device.handle) > 0)
       continue;
-    batch.Require(AckLevel::kReplicas);
+    batch.Require(LogoutLevel(space.PolicyOf(change.ns)));
     AddEnd(space, *change.ns, device.key, SessionEnd::kEvicted, now, batch);
     evicted.push_back(device.handle);
     const uint64_t bytes = space.BytesOf(*device.entry);

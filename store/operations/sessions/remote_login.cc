@@ -66,7 +66,7 @@ void EndVictims(const SessionSpace& space, const Namespace& ns, std::string_view
     if (!key || !space.IsOpen(key->slot()) || std::ranges::count(evicted, victim) > 0 ||
         !FindSession(space, *key, now).is_device())
       continue;
-    batch.Require(AckLevel::kReplicas);
+    batch.Require(LogoutLevel(space.PolicyOf(&ns)));
     AddEnd(space, ns, *key, SessionEnd::kEvicted, now, batch);
     evicted.push_back(victim);
   }

@@ -189,17 +189,16 @@ FoundSession LookUp(const SessionSpace& space, const PresentedToken& token, bool
   return found;
 }
 
-bool SyncsRevocations(const SessionPolicy& policy) {
-  return policy.ack != PolicyAck::kMemory && policy.ack != PolicyAck::kOs &&
-         !InjectBug(Bug::kRevokesWithoutSync);
+AckLevel LogoutLevel(const SessionPolicy& policy) {
+  const bool syncs = policy.ack != PolicyAck::kMemory && policy.ack != PolicyAck::kOs;
+  return syncs && !InjectBug(Bug::kRevokesWithoutSync) ? AckLevel::kSafe : AckLevel::kReplicas;
 }
 
 void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& key,
             SessionEnd reason, TimeMs now, WriteBatch& batch, std::string_view by) {
   const SessionPolicy& policy = space.PolicyOf(&ns);
   const bool has_details = LogsEndDetails(space, policy);
-  if (reason == SessionEnd::kReused)
-    batch.Require(SyncsRevocations(policy) ? AckLevel::kSafe : AckLevel::kReplicas);
+  if (reason == SessionEnd::kReused) batch.Require(LogoutLevel(policy));
   if (reason == SessionEnd::kReused && !has_details) reason = SessionEnd::kRevoked;
   Add(batch, SessionEndOp{key, reason, now + policy.tombstone_ms, has_details ? by : ""});
 }
@@ -309,7 +308,7 @@ Result<std::vector<SessionHandle>> EnforceLimit(const SessionSpace& space, const
     victims = TimedOutDevices(space, *ns, user, over, self, now);
     if (victims.size() < over) return Fail(Code::kSessionLimit, "{}", cap->max);
   }
-  if (!InjectBug(Bug::kEvictionIsAsynchronous)) batch.Require(AckLevel::kReplicas);
+  if (!InjectBug(Bug::kEvictionIsAsynchronous)) batch.Require(LogoutLevel(policy));
   if (!rejects) {
     if (over > kEndedEachMax && cap->max <= kKeptMax)
       if (auto trimmed = Trim(space, *ns, user, cap->max, over, self, cut, now, batch))

@@ -69,8 +69,9 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
 [[nodiscard]] bool RecordReuse(const SessionSpace& space, const SessionSpace::Found& found,
                                std::string_view only_ns);
 
-/// Whether a revocation waits for fsync. It does unless `ack` names a lower level.
-[[nodiscard]] bool SyncsRevocations(const SessionPolicy& policy);
+/// How durable the end of a login must be before it is reported: kSafe, or kReplicas if `ack` names
+/// a level below fsync.
+[[nodiscard]] AckLevel LogoutLevel(const SessionPolicy& policy);
 
 /// Adds the end of the live session `key` to `batch`. `by` is the account that revokes it.
 void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& key,

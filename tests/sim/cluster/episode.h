@@ -109,7 +109,7 @@ void ReuseOldId(Episode& episode);
 void RepeatRevocation(Episode& episode);
 /// A delayed revocation ends no login after its client has repeated it through another node.
 void RepeatRevocationElsewhere(Episode& episode);
-/// No failover or power failure undoes REVOKE, or a revocation for token reuse.
+/// No failover or power failure undoes a logout, REVOKE, or a revocation for token reuse.
 void RevokeFinally(Episode& episode);
 /// EXCEPT spares its session or is refused, also after a slot move has separated it from its id.
 void SpareDevice(Episode& episode);

@@ -119,10 +119,7 @@ class Device {
     const uint64_t random = world_.random().Below(10);
     if (random < 3) return {"SESSION.REVOKE", episode_.ns, episode_.user, "HANDLE", "1", handle_};
     if (random < 5) return {"SESSION.DESTROY", ids_[world_.random().Below(confirmed_)]};
-    // The `ack disk` policy does not apply to SESSION.SET, so a power failure could undo its
-    // logout.
-    if (random < 6 && world_.outages != World::Outages::kSyncEverySecond)
-      return {"SESSION.SET", id(), "LOGOUT"};
+    if (random < 6) return {"SESSION.SET", id(), "LOGOUT"};
     if (other_.empty()) return AnyRevocation(episode_);
     return {"SESSION.REVOKE", episode_.ns, episode_.user, "ALL", "EXCEPT", other_};
   }
@@ -395,13 +392,19 @@ void RevokeFinally(Episode& episode) {
     return;
   // Wait a random time, so that the session is often on disk before the next step.
   world.SleepUpTo(1500);
-  const bool reuses = world.Chance(50);
-  const Words args = reuses ? Words{"SESSION.TOUCH", ids[0]}
-                            : Words{"SESSION.REVOKE", episode.ns, episode.user, "ALL"};
+  const std::vector<Words> logouts = {
+      {"SESSION.TOUCH", ids[0]},         {"SESSION.REVOKE", episode.ns, episode.user, "ALL"},
+      {"SESSION.DESTROY", ids[0]},       {"SESSION.DESTROY", ids[1]},
+      {"SESSION.SET", ids[1], "LOGOUT"}, {"SESSION.SAVE", episode.ns, ids[1], "XX", "LOGOUT"}};
+  const Words& args = world.Any(logouts);
   const RespValue reply = episode.Send(episode.client, args, episode.AnyForm());
+  const bool reuses = args[0] == "SESSION.TOUCH";
   if (reuses ? !reply.Says("NOSESSION") : !reply.ok()) return;
+  // The old id may have no session left to end.
+  if (!reuses && args[1] == ids[0] && reply.number() == 0) return;
   episode.verify = [&episode, ids, how = args[0]] {
-    episode.Expect(episode.LiveHandles({ids[1]}).empty(), "a revocation by {} is undone", how);
+    episode.Expect(episode.client.Insist({"SESSION.GET", ids[1]})["user"].text.empty(),
+                   "a logout by {} is undone", how);
   };
 }
 
