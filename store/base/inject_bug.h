@@ -127,7 +127,7 @@ enum class Bug : uint8_t {
   kRunsLateRevocation,       // a delayed revocation runs after its retry through another node
   kEvictsForRefusedLogin,    // a login that was refused evicts a session in another shard
   kEvictionIsAsynchronous,   // a login is answered before the replicas have its eviction
-  kRevokesWithoutSync,       // a revocation is answered before fsync
+  kRevokesWithoutSync,       // a logout or revocation is answered before fsync
   kScansByToken,             // a scan misses a session whose new token precedes the cursor
   kEndsSparedDevice,         // EXCEPT spares nothing if its token's shard cannot be asked
   // Clusters too large for a full mesh.
@@ -141,6 +141,7 @@ enum class Bug : uint8_t {
   kForgetsPinnedIds,        // a waiting XREAD is sent to the next primary with its `$`
   kResendsFatalRequest,     // a request that may have crashed a primary goes to each successor
   kIgnoresHungDisk,         // a primary with a hung disk keeps its role
+  kLeadsOnlyWithSpace,      // a node cannot save its lineage on a full disk
   kFlapsOnSlowDisks,        // a replica is promoted although its disk is no better
   kIgnoresClientBudget,     // client buffers grow without a limit
   kScriptStarvesListeners,  // subscribers wait for the end of a slow script at their replica

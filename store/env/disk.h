@@ -112,6 +112,9 @@ class Disk {
   // Blocking operations, for startup and tools.
   [[nodiscard]] virtual Result<DiskFilePtr> OpenNow(const std::string& path, Mode mode) = 0;
   [[nodiscard]] virtual Result<void> RenameNow(const std::string& from, const std::string& to) = 0;
+  /// Swaps two existing files atomically. Some file systems, such as NFS, cannot.
+  [[nodiscard]] virtual Result<void> ExchangeNow(const std::string& one,
+                                                 const std::string& other) = 0;
   [[nodiscard]] virtual Result<void> RemoveNow(const std::string& path) = 0;
   [[nodiscard]] virtual Result<void> SyncDirectoryNow(const std::string& directory) = 0;
   /// Copies the group and read permissions of `model` to `path`. Best effort.

@@ -59,6 +59,35 @@ Result<void> StateFile::SaveNow(Disk& disk, std::string_view contents) const {
   return disk.SyncDirectoryNow(DirectoryOf(path));
 }
 
+Result<void> StateFile::SaveBySpareNow(Disk& disk, std::string_view contents) const {
+  const Result<void> exchanged = ExchangeWithSpare(disk, contents);
+  if (exchanged) return disk.SyncDirectoryNow(DirectoryOf(path));
+  if (exchanged.error().code == Code::kSyncFailed) return exchanged;
+  // One of the two files is missing, or the file system cannot exchange them.
+  TRY_VOID(SaveNow(disk, contents));
+  MakeSpare(disk);
+  return {};
+}
+
+Result<void> StateFile::ExchangeWithSpare(Disk& disk, std::string_view contents) const {
+  const std::string bytes = Sealed(contents);
+  TRY_VOID(disk.OpenNow(path, Disk::Mode::kRead));
+  TRY(const DiskFilePtr spare, disk.OpenNow(SparePath(), Disk::Mode::kWrite));
+  TRY_VOID(spare->WriteNow(0, bytes));
+  TRY_VOID(spare->TruncateNow(bytes.size()));
+  TRY_VOID(spare->SyncNow());
+  return disk.ExchangeNow(SparePath(), path);
+}
+
+void StateFile::MakeSpare(Disk& disk) const {
+  const bool exists = disk.OpenNow(SparePath(), Disk::Mode::kRead).has_value();
+  // The last process may have died before its exchange was durable. Until it is, a power failure
+  // could turn the spare into the file again.
+  if (exists && !disk.SyncDirectoryNow(DirectoryOf(path))) return;
+  const auto spare = disk.OpenNow(SparePath(), exists ? Disk::Mode::kWrite : Disk::Mode::kCreate);
+  if (spare) static_cast<void>((*spare)->WriteNow(0, magic));
+}
+
 std::shared_ptr<StateFile::Saving> StateFile::Save(
     Disk& disk, std::string_view contents, std::function<void(Result<void> result)> done) const {
   auto saving =

@@ -21,6 +21,11 @@ struct StateFile {
 
   /// Replaces the file durably. Blocks.
   [[nodiscard]] Result<void> SaveNow(Disk& disk, std::string_view contents) const;
+  /// Like SaveNow, but needs no free disk space for up to a block of contents. It overwrites a
+  /// spare file, which then changes places with the file.
+  [[nodiscard]] Result<void> SaveBySpareNow(Disk& disk, std::string_view contents) const;
+  /// Creates the spare file if it is missing and the disk has room. Call it at startup. Blocks.
+  void MakeSpare(Disk& disk) const;
   /// The handle of a running Save. Dropping it suppresses `done`, and leaves either the old or the
   /// new file.
   struct Saving;
@@ -33,6 +38,8 @@ struct StateFile {
   [[nodiscard]] Result<std::optional<std::string>> Load(Disk& disk) const;
 
  private:
+  [[nodiscard]] std::string SparePath() const { return path + ".spare"; }
+  [[nodiscard]] Result<void> ExchangeWithSpare(Disk& disk, std::string_view contents) const;
   [[nodiscard]] std::string Sealed(std::string_view contents) const;
 };
 

@@ -29,6 +29,7 @@ Result<std::optional<ReplicationState>> PersistedLineage::Read() const {
 bool PersistedLineage::Resume(const std::optional<ReplicationState>& stored, bool ignore_history) {
   if (!has_disk()) return false;
   if (stored) role_ = stored->role;
+  if (stored) ReserveReplicationState(*disk_, persistence_->options().directory);
   if (stored && (ignore_history || stored->log == persistence_->history())) {
     lineage_ = stored->lineage;
     return true;

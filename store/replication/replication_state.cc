@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "store/base/coding.h"
+#include "store/base/inject_bug.h"
 #include "store/persistence/state_file.h"
 
 namespace cloakroom {
@@ -58,7 +59,13 @@ Result<void> SaveReplicationState(Disk& disk, const std::string& directory,
   std::string contents(state.log.data(), state.log.size());
   state.lineage.AppendTo(contents);
   if (state.role) AppendRole(contents, *state.role);
-  return ReplicationStateFile(directory).SaveNow(disk, contents);
+  const StateFile file = ReplicationStateFile(directory);
+  if (InjectBug(Bug::kLeadsOnlyWithSpace)) return file.SaveNow(disk, contents);
+  return file.SaveBySpareNow(disk, contents);
+}
+
+void ReserveReplicationState(Disk& disk, const std::string& directory) {
+  ReplicationStateFile(directory).MakeSpare(disk);
 }
 
 Result<std::optional<ReplicationState>> LoadReplicationState(Disk& disk,

@@ -35,6 +35,8 @@ struct ReplicationState {
 /// Replaces the file, durably. Blocks.
 [[nodiscard]] Result<void> SaveReplicationState(Disk& disk, const std::string& directory,
                                                 const ReplicationState& state);
+/// Takes the disk space that SaveReplicationState needs, so that roles can change on a full disk.
+void ReserveReplicationState(Disk& disk, const std::string& directory);
 /// Reads the file. No value if it does not exist.
 ///   errors  kDamaged      the file is corrupt
 ///           kUnavailable  written by a newer version

@@ -157,6 +157,13 @@ Result<void> UvDisk::RenameNow(const std::string& from, const std::string& to) {
   return RenameFile(from, to);
 }
 
+Result<void> UvDisk::ExchangeNow(const std::string& one, const std::string& other) {
+  FinishChangesOf(one);
+  FinishChangesOf(other);
+  if (renameat2(AT_FDCWD, one.c_str(), AT_FDCWD, other.c_str(), RENAME_EXCHANGE) == 0) return {};
+  return FileFailure("exchange", one, errno);
+}
+
 Result<void> UvDisk::RemoveNow(const std::string& path) {
   FinishChangesOf(path);
   return RemoveFile(path);

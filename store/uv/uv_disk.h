@@ -27,6 +27,7 @@ class UvDisk final : public Disk {
 
   [[nodiscard]] Result<DiskFilePtr> OpenNow(const std::string& path, Mode mode) override;
   [[nodiscard]] Result<void> RenameNow(const std::string& from, const std::string& to) override;
+  [[nodiscard]] Result<void> ExchangeNow(const std::string& one, const std::string& other) override;
   [[nodiscard]] Result<void> RemoveNow(const std::string& path) override;
   [[nodiscard]] Result<void> SyncDirectoryNow(const std::string& directory) override;
   void CopyPermissionsNow(const std::string& path, const std::string& model) override;

@@ -107,10 +107,15 @@ void SimDisk::FlipBit(const std::string& path, uint64_t bit) {
   ++counts_.flipped;
 }
 
+uint64_t SimDisk::HeldBytes(const SimInode& inode) const {
+  const uint64_t bytes = std::max<uint64_t>(inode.reserved(), inode.live().size());
+  return (bytes + block_bytes - 1) / block_bytes * block_bytes;
+}
+
 uint64_t SimDisk::UsedBytes() const {
   uint64_t used = 0;
   for (const auto& [path, inode] : names_)
-    if (inode) used += std::max<uint64_t>(inode->reserved(), inode->live().size());
+    if (inode) used += HeldBytes(*inode);
   return used;
 }
 
@@ -136,6 +141,7 @@ bool SimDisk::IsDirectory(const std::string& path) const {
 void SimDisk::ApplyTo(Names& names, const NameChange& change) {
   if (!change.from.empty()) names.erase(change.from);
   if (!change.to.empty()) names[change.to] = change.inode;
+  if (change.exchanged) names[change.from] = change.exchanged;
 }
 
 void SimDisk::Change(NameChange change) {
@@ -175,6 +181,15 @@ Result<void> SimDisk::RenameFile(const std::string& from, const std::string& to)
   const auto found = names_.find(from);
   if (found == names_.end() || !IsDirectory(DirectoryOf(to))) return Missing("rename", from);
   Change({.directory = DirectoryOf(to), .from = from, .to = to, .inode = found->second});
+  return {};
+}
+
+Result<void> SimDisk::ExchangeNow(const std::string& one, const std::string& other) {
+  FinishChangesOf(one);
+  FinishChangesOf(other);
+  TRY_VOID(UsePower());
+  if (!names_.contains(one) || !names_.contains(other)) return Missing("exchange", one);
+  Change({DirectoryOf(other), one, other, names_.at(one), names_.at(other)});
   return {};
 }
 
@@ -283,7 +298,7 @@ void SimDisk::MeasureFree(std::string /*directory*/, MeasureDone done) {
 Result<void> SimDisk::WriteTo(SimInode& inode, const std::string& path, uint64_t offset,
                               std::string_view bytes) {
   inode.newest_write = ++writes_;
-  const uint64_t held = std::max<uint64_t>(inode.reserved(), inode.live().size());
+  const uint64_t held = HeldBytes(inode);
   const uint64_t used = UsedBytes();
   const uint64_t end_max = held + (capacity_bytes > used ? capacity_bytes - used : 0);
   if (capacity_bytes == UINT64_MAX || offset + bytes.size() <= end_max || bytes.empty()) {
@@ -298,7 +313,7 @@ Result<void> SimDisk::WriteTo(SimInode& inode, const std::string& path, uint64_t
 
 Result<void> SimDisk::AllocateTo(SimInode& inode, const std::string& path, uint64_t end) {
   if (!reserves) return Fail(Code::kUnavailable, "{}: space cannot be reserved", path);
-  const uint64_t held = std::max<uint64_t>(inode.reserved(), inode.live().size());
+  const uint64_t held = HeldBytes(inode);
   const uint64_t used = UsedBytes();
   if (end > held && capacity_bytes != UINT64_MAX && used + (end - held) > capacity_bytes) {
     ++counts_.full;

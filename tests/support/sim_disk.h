@@ -69,6 +69,8 @@ class SimDisk final : public Disk {
   uint64_t power_left = UINT64_MAX;
   /// The most that all files together can hold. Space that was reserved before can still be used.
   uint64_t capacity_bytes = UINT64_MAX;
+  /// A file takes a whole number of blocks, and can grow to the end of its last one.
+  uint64_t block_bytes = 1;
   /// Whether the file system can reserve space.
   bool reserves = true;
 
@@ -86,6 +88,7 @@ class SimDisk final : public Disk {
   void MeasureFree(std::string directory, MeasureDone done) override;
   [[nodiscard]] Result<DiskFilePtr> OpenNow(const std::string& path, Mode mode) override;
   [[nodiscard]] Result<void> RenameNow(const std::string& from, const std::string& to) override;
+  [[nodiscard]] Result<void> ExchangeNow(const std::string& one, const std::string& other) override;
   [[nodiscard]] Result<void> RemoveNow(const std::string& path) override;
   [[nodiscard]] Result<void> SyncDirectoryNow(const std::string& directory) override;
   [[nodiscard]] Result<void> MakeDirectoryNow(const std::string& directory) override;
@@ -112,6 +115,7 @@ class SimDisk final : public Disk {
     std::string from;  // the name that is removed, or empty
     std::string to;    // the name that is added, or empty
     InodePtr inode;
+    InodePtr exchanged = nullptr;  // what `from` names afterwards
   };
 
   /// A change of names that was asked for. It takes effect in Poll, or when a later call concerns
@@ -135,6 +139,7 @@ class SimDisk final : public Disk {
   [[nodiscard]] Result<void> RemoveFile(const std::string& path);
   void Change(NameChange change);
   static void ApplyTo(Names& names, const NameChange& change);
+  [[nodiscard]] uint64_t HeldBytes(const SimInode& inode) const;
   [[nodiscard]] bool IsDirectory(const std::string& path) const;
   /// Counts a blocking change against power_left. Fails if the power is off.
   [[nodiscard]] Result<void> UsePower();

@@ -187,9 +187,13 @@ bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   const TimeMs limit_ms = !is_asked && events_.disk_hung_ms(node()) > 0 && has_live_successor
                               ? kHungHandOverMs
                               : kHandOverMs;
-  if (now_us < handover_until_us_ + (limit_ms - kHandOverMs) * 1000) return false;
-  Log(LogLevel::kWarning, "No replica caught up within {} ms, so this node remains the primary",
-      limit_ms);
+  // Disks often fill up together. Reads then need not wait for a successor that cannot come.
+  const bool has_fit_disk = std::ranges::any_of(shard.replicas, [this](const ShardReplica& each) {
+    return each.node != node() && events_.may_take_over(each.node);
+  });
+  if (has_fit_disk && now_us < handover_until_us_ + (limit_ms - kHandOverMs) * 1000) return false;
+  Log(LogLevel::kWarning, "No replica {}, so this node remains the primary",
+      has_fit_disk ? fmt::format("caught up within {} ms", limit_ms) : "has a better disk");
   handover_ = Handover::kNo;
   handover_until_us_ = now_us + kHandOverAgainMs * 1000;
   hands_over_ = false;

@@ -18,6 +18,9 @@ constexpr size_t kReplicaMarkBytes = 28;
 constexpr size_t kReplicaMarksMax = 1024;
 constexpr size_t kVoteBytesMax =
     kVoteHeadBytes + kReplicaMarksMax * kReplicaMarkBytes + kTopologyBytesMax + sizeof(uint32_t);
+// Each file keeps at least this much space beyond its vote, because the topology must be able to
+// grow on a full disk, where it names a new primary or the namespace of a block.
+constexpr size_t kVoteGrowthBytes = 2048;
 
 void AppendVoteBallot(std::string& out, const Ballot& ballot) {
   AppendInt(out, ballot.counter);
@@ -176,6 +179,7 @@ Result<std::unique_ptr<VoteFile>> VoteFile::Open(Disk& disk, const std::string& 
   std::array<std::string, 2> bytes;
   for (size_t i = 0; i < 2; ++i) {
     TRY(bytes[i], ReadAll(*self->files_[i]));
+    self->allocated_bytes_[i] = bytes[i].size();
     Result<StoredVote> stored = DecodeVote(bytes[i]);
     if (!stored && stored.error().code == Code::kUnavailable)
       return Fail(Code::kUnavailable, "{}: {}", paths[i], stored.error().message);
@@ -196,9 +200,23 @@ Result<std::unique_ptr<VoteFile>> VoteFile::Open(Disk& disk, const std::string& 
 void VoteFile::Save(const Vote& vote, std::function<void(Result<void> result)> done) {
   // A node must keep all its promises for as long as it keeps its id.
   DCHECK(vote.node == found_.node && vote.promised >= found_.promised);
+  const size_t next = (serial_ + 1) % 2;
+  std::string bytes = EncodeVote(vote, serial_ + 1);
+  if (bytes.size() + kVoteGrowthBytes <= allocated_bytes_[next])
+    return Write(std::move(bytes), std::move(done));
+  const uint64_t end = bytes.size() + 2 * kVoteGrowthBytes;
+  files_[next]->Allocate(end, DiskFile::Fill::kNothing,
+                         [this, next, end, bytes = std::move(bytes),
+                          done = std::move(done)](const Result<void>& allocated) {
+                           if (allocated) allocated_bytes_[next] = end;
+                           Write(bytes, done);
+                         });
+}
+
+void VoteFile::Write(std::string bytes, std::function<void(Result<void> result)> done) {
   const uint64_t serial = serial_ + 1;
   files_[serial % 2]->Write(
-      0, EncodeVote(vote, serial), DiskFile::Then::kSync,
+      0, std::move(bytes), DiskFile::Then::kSync,
       [this, serial, done = std::move(done)](Result<void> written, const std::string& /*bytes*/) {
         DCHECK(serial == serial_ + 1);  // overlapping writes could tear both files
         if (written) serial_ = serial;

@@ -65,8 +65,10 @@ class VoteFile {
 
  private:
   VoteFile() = default;
+  void Write(std::string bytes, std::function<void(Result<void> result)> done);
 
   std::array<DiskFilePtr, 2> files_;
+  std::array<uint64_t, 2> allocated_bytes_{};
   // The serial number of the newest vote on disk, which is in files_[serial_ % 2].
   uint64_t serial_ = 0;
   Vote found_;

@@ -65,6 +65,33 @@ TEST_F(StateFileTest, SurvivesAPowerCutAtAnyMoment) {
   EXPECT_GT(changed, 0);
 }
 
+// A node must be able to change its role any number of times, even if no freed block comes back.
+TEST_F(StateFileTest, IsSavedByItsSpareOnAFullDisk) {
+  ASSERT_TRUE(file.SaveBySpareNow(machine.disk, "first"));
+  machine.disk.block_bytes = 4096;
+  machine.disk.capacity_bytes = 0;
+  EXPECT_FALSE(file.SaveNow(machine.disk, "second"));
+  for (const size_t size : {100U, 3000U, 0U, 50U}) {
+    ASSERT_TRUE(file.SaveBySpareNow(machine.disk, std::string(size, 'x')));
+    EXPECT_EQ(*Load(), std::string(size, 'x'));
+  }
+}
+
+TEST_F(StateFileTest, SurvivesAPowerCutWhileItsSpareIsWritten) {
+  int changed = 0;
+  for (uint64_t steps = 0; steps < 40; ++steps) {
+    ASSERT_TRUE(file.SaveBySpareNow(machine.disk, "the old contents"));
+    machine.disk.power_left = steps % 8;
+    const bool saved = file.SaveBySpareNow(machine.disk, "new").has_value();
+    machine.disk.Crash();
+    const Result<std::optional<std::string>> found = Load();
+    ASSERT_TRUE(found.has_value()) << found.error().message;
+    EXPECT_TRUE(*found == "new" || (*found == "the old contents" && !saved)) << **found;
+    changed += *found == "new" ? 1 : 0;
+  }
+  EXPECT_GT(changed, 0);
+}
+
 TEST_F(StateFileTest, ADamagedFileIsRefused) {
   ASSERT_TRUE(file.SaveNow(machine.disk, "contents"));
   const std::string whole = machine.disk.Contents(file.path);
