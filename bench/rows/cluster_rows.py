@@ -223,7 +223,8 @@ def sockets(context: Context, peer: Peer) -> Probes:
 
 
 ROWS = [
-    Row("cluster-logout", "one client's SESSION.DESTROY, which waits for both replicas, against "
+    Row("cluster-logout", "one client's SESSION.DESTROY, which waits for fsync and both replicas, "
+        "against "
         "DEL and WAIT in one write", run_logout,
         {"ends_us": "WAIT 1: median latency, us", "both_us": "WAIT 2: median latency, us"}),
     Row("cluster-kill", f"kill -9 of the primary, under {WRITERS} writers",

@@ -193,6 +193,9 @@ struct CommandSpec {
   Footprint (*footprint)(Args args, const FootprintContext& context) = nullptr;
   /// Set if the command can log a user in. Returns nullopt if this call is invalid, or no login.
   std::optional<LoginArgs> (*login)(Args args) = nullptr;
+  /// Set if the command can end a login. Whether this call is meant to, which admits it on a full
+  /// disk. `args` must fit the arity.
+  bool (*logs_out)(Args args) = nullptr;
 
   [[nodiscard]] constexpr CommandSpec With(decltype(footprint) its_footprint) const {
     CommandSpec row = *this;
@@ -202,6 +205,11 @@ struct CommandSpec {
   [[nodiscard]] constexpr CommandSpec With(const Routing& its_routing) const {
     CommandSpec row = *this;
     row.routing = its_routing;
+    return row;
+  }
+  [[nodiscard]] constexpr CommandSpec LogsOut(decltype(logs_out) when = Always) const {
+    CommandSpec row = *this;
+    row.logs_out = when;
     return row;
   }
 };

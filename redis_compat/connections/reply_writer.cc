@@ -23,7 +23,7 @@ ReplyWriter::ReplyWriter(const Shard& shard, LoopMeter& meter, Scheduler& schedu
 // that is notified of a change can therefore read it, even after a crash.
 void ReplyWriter::Push(Connection& connection, std::string_view message) {
   if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
-  const AckLevel level = shard_.durability().promised();
+  const AckLevel level = shard_.durability().ReadLevel();
   if (level != AckLevel::kMemory && shard_.Reached(level) < shard_.last_change())
     connection.output.HoldFrom(connection.output.size(), level, shard_.last_change());
   if (const ReplicaAcks& acks = shard_.replica_acks(); acks.readers_lag())

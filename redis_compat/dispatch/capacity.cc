@@ -37,6 +37,7 @@ Result<void> FitQueueInLog(const CommandContext& ctx, Shard& shard) {
     bytes = std::max(bytes, ProbeQueue(ctx, &plan).log_bytes);
   }
   if (shard.HasLogSpace(bytes) || !CommandGate::AnyQueued(ctx.client, Writes)) return {};
+  if (shard.HasLogSpace(bytes, LogUseOf(ctx.client, *ctx.command.spec, {}))) return {};
   return ReserveLog(shard, ctx.client, bytes);
 }
 
@@ -194,8 +195,12 @@ Result<void> EnsureMemory(Shard& shard, CommandContext& ctx, Args args, Reply& r
   return {};
 }
 
-Result<void> EnsureLogSpace(Shard& shard, const CommandContext& ctx) {
+Result<void> EnsureLogSpace(Shard& shard, const CommandContext& ctx, Args args) {
   if ((ctx.command.spec->flags & kWrite) == 0) return {};
+  // The arguments alone do not tell: stores also save new anonymous sessions with LOGOUT.
+  if (ctx.ends_login &&
+      shard.HasLogSpace(ctx.batch.bytes().size(), LogUseOf(ctx.client, *ctx.command.spec, args)))
+    return {};
   // A dry run cannot predict how much a sparse HyperLogLog logs, because that grows with each
   // earlier addition in the transaction. Nor can it predict what a consumer group delivers.
   if (ctx.client.multi.in_exec && !ctx.client.origin.is_script &&

@@ -42,8 +42,9 @@ inline constexpr size_t kBatchCopies = 3;
 /// Reserves log space for the batch. The client waits while the log is extended, because a record
 /// without space would delay all later replies. EXEC reserves in advance, so a queued command that
 /// needs more is refused; a script or HyperLogLog command only if the disk is known to be full.
-/// Reads are exempt: they log little, and nothing while writes are refused.
-[[nodiscard]] Result<void> EnsureLogSpace(Shard& shard, const CommandContext& ctx);
+/// Reads are exempt: they log little, and nothing while writes are refused. A logout may use the
+/// log's reserve.
+[[nodiscard]] Result<void> EnsureLogSpace(Shard& shard, const CommandContext& ctx, Args args);
 
 /// Reserves memory and log space for the client's whole queue, before EXEC runs any of it.
 ///   errors  kExecAbort  the queue cannot fit, and was dropped

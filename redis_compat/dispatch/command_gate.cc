@@ -110,11 +110,25 @@ Result<void> CheckNodesApply(const ClusterControl* cluster, const Keyspace& keys
   return CheckSupport(topology, feature, fmt::format("{} need", since.plural));
 }
 
+LogUse LogUseOf(const ClientState& client, const CommandSpec& spec, Args args) {
+  const auto logs_out = [](const CommandSpec& each, Args its_args) {
+    return each.logs_out != nullptr && each.logs_out(its_args);
+  };
+  if ((spec.flags & kRunsQueue) == 0)
+    return logs_out(spec, args) ? LogUse::kLogout : LogUse::kOrdinary;
+  LogUse use = LogUse::kLogout;
+  client.multi.queue.ForEach([&](const Command& each, Args its_args) {
+    if (Writes(*each.spec, its_args.size()) && !logs_out(*each.spec, its_args))
+      use = LogUse::kOrdinary;
+  });
+  return use;
+}
+
 bool CommandGate::TakesWrite(const ClientState& client, Args args, const Command& command) const {
   if (!AnyOf(client, args, command, Writes)) return true;
   uint64_t bytes = client.multi.queue.log_bytes();
   for (const std::string_view arg : args.all()) bytes += arg.size() + kLoggedBesidesArg;
-  return shard_.durability().CanAccept(bytes);
+  return shard_.durability().CanAccept(bytes, LogUseOf(client, *command.spec, args));
 }
 
 bool CommandGate::MayWrite() const {

@@ -25,6 +25,10 @@ class ShardRows;
   return (spec.flags & kReadsWithoutOptions) == 0 || arg_count > static_cast<size_t>(-spec.arity);
 }
 
+/// The part of the log's reserved space that a command may use. A transaction counts as a logout if
+/// it has no other writes.
+[[nodiscard]] LogUse LogUseOf(const ClientState& client, const CommandSpec& spec, Args args);
+
 /// Whether this node's memory and disk must admit the client's request before its handler runs.
 [[nodiscard]] inline bool NeedsAdmission(const ClientState& client) {
   return (client.wait.is_new() || InjectBug(Bug::kAdmitsAgain)) && !client.route.queues_for_primary;

@@ -273,6 +273,8 @@ Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* co
     // Commands such as AUTH and INFO must work while the disk hangs, so their replies wait only for
     // the client's own writes.
     depends_on = shard_.following() ? 0 : std::min(newest, client.reply.written);
+  } else if (depends_on == newest) {
+    level = shard_.durability().ReadLevel();
   }
   return {.depends_on = depends_on,
           .level = level,

@@ -114,7 +114,7 @@ void Executor::AskForSafety(const CommandContext& ctx, size_t from, size_t to) {
   if (ctx.ack) acks_.AskFor(*ctx.ack);
   if ((flags & kTableCommand) != 0) {
     acks_.AskFor(AckLevel::kSafe);
-    shard_.ExpediteSafe(shard_.last_change());
+    shard_.ExpediteSafe(shard_.last_change(), acks_.sync_for());
     if (DeliveryPtr delivery = services_.rows().outbox().TakeDelivery())
       acks_.Await(std::move(delivery), kOtherShardMs, from, to);
   } else if (shard_.replica_acks().commit_index()) {
@@ -202,12 +202,12 @@ struct Executor::CallState {
   if (shard_.budgets().limited() && done && !call.client.multi.in_exec &&
       MayGrow(*call.command.spec) && !ctx.needs_no_memory) [[unlikely]] {
     // Reserve log space first, so that nothing is evicted for a write that a full log would reject.
-    if (!FitsLog()) done = EnsureLogSpace(shard_, ctx);
+    if (!FitsLog()) done = EnsureLogSpace(shard_, ctx, call.args);
     if (done) done = EnsureMemory(shard_, ctx, call.args, reply, call.start);
     reply.Flush();  // EnsureMemory may have rerun the handler, which wrote a new reply
   }
   if (done && !FitsLog()) [[unlikely]]
-    done = EnsureLogSpace(shard_, ctx);
+    done = EnsureLogSpace(shard_, ctx, call.args);
   return done;
 }
 

@@ -22,6 +22,17 @@ std::string WhyReplicaNotReady(const ReplicationStatus& status, Dispatcher& disp
   return {};
 }
 
+/// Whether a server with an impaired disk stays ready, because no other could serve its clients
+/// better. Removing it from the load balancer would also stop reads and logouts, which still work.
+bool IsLastResort(ServerControl& server, const Shard& shard, const DiskStatus& status) {
+  if (server.cluster != nullptr) return server.cluster->Health().all_disks_impaired;
+  const Durability& durability = shard.durability();
+  // After a write error, reads wait for the changes that could not be written.
+  const bool serves_reads = durability.CanAccept(0, LogUse::kLogout) ||
+                            shard.HasReached(durability.ReadLevel(), shard.last_change());
+  return status.disk_state == DiskState::kFull && serves_reads && !shard.following();
+}
+
 }  // namespace
 
 std::string DescribeDiskFault(const DiskStatus& status) {
@@ -35,11 +46,8 @@ std::string WhyNotReady(ServerControl& server, Dispatcher& dispatcher) {
   if (server.process.metrics().stopping) return "the server is stopping";
   const Shard& shard = dispatcher.shard();
   const PersistenceStatus status = server.persistence.status();
-  // Stay ready if the disks of all nodes are impaired. Removing every node from the load balancer
-  // would also break the commands that still work.
   if (status.disk_state != DiskState::kOk &&
-      (status.disk_blocks_replies || server.cluster == nullptr ||
-       !server.cluster->Health().all_disks_impaired))
+      (status.disk_blocks_replies || !IsLastResort(server, shard, status)))
     return DescribeDiskFault(status);
   if (shard.loading()) {
     if (!status.loading) return "this replica is receiving the data of its primary";

@@ -263,9 +263,10 @@ void ServerImpl::Housekeep() {
   parts_.shard.keys().MarkStablePages();
   if (parts_.persistence != nullptr && !parts_.stop.began()) parts_.persistence->Housekeep();
   // Disconnect the readers and subscribers that are stuck on this replica's hung disk, so that they
-  // can use another node.
-  if (parts_.cluster != nullptr && !parts_.cluster->may_answer() &&
-      parts_.persistence->disk_watch().is_hung())
+  // can use another node. Those that are stuck on a full disk can read here once they reconnect.
+  if ((parts_.cluster != nullptr && !parts_.cluster->may_answer() &&
+       parts_.persistence->disk_watch().is_hung()) ||
+      parts_.shard.durability().IsOutOfSpace())
     parts_.iteration.replies().CloseHeld();
   parts_.role.Housekeep();
   if (parts_.absent_replicas != nullptr) parts_.absent_replicas->Update();

@@ -11,4 +11,12 @@ enum class LogSpace : uint8_t {
   kNo,     // no space, and none can be reserved
 };
 
+/// The purpose of a record. On a full disk, each purpose can use reserved space that is closed to
+/// the earlier ones.
+enum class LogUse : uint8_t {
+  kOrdinary,
+  kBegun,   // the rest of a transaction or script that has begun to write; the passing of time
+  kLogout,  // ends a login; on a replica, any record
+};
+
 }  // namespace cloakroom

@@ -71,13 +71,17 @@ TimeMs ApplyDelay::AgeMs() const {
 
 // Applying delayed records
 
-bool ApplyDelay::ShardHasCapacity() const {
-  return shard_.HasLogSpace(0) && !shard_.durability().Congested();
+/// A replica cannot skip a record, so on a full disk it uses the reserve for logouts for all of
+/// them. It takes none that it cannot write, because its reads would wait for that one.
+bool ApplyDelay::ShardHasCapacity(uint64_t bytes) {
+  Durability& durability = shard_.durability();
+  return !durability.Congested() && (shard_.HasLogSpace(bytes, LogUse::kLogout) ||
+                                     durability.ReserveLogSpace(bytes) == LogSpace::kYes);
 }
 
-bool ApplyDelay::CanTake() {
+bool ApplyDelay::CanTake(uint64_t bytes) {
   if (records_ != nullptr) return records_->CanTake();
-  if (!ShardHasCapacity()) return false;
+  if (!ShardHasCapacity(bytes)) return false;
   if (!DelaysRecords()) return true;
   const int64_t now_us = env_.clock.MonotonicUs();
   if (now_us < open_retry_us_) return false;
@@ -123,7 +127,7 @@ bool ApplyDelay::Step(ReplicaLink& link, int64_t slice_us) {
   const int64_t until_us = env_.clock.MonotonicUs() + slice_us;
   const DelayedRecords::Record* record = records_->Next();
   while (record != nullptr && IsDue(*record)) {
-    if (!ShardHasCapacity()) return false;
+    if (!ShardHasCapacity(record->ops.size())) return false;
     shard_.Follow(record->header, record->ops);
     records_->Pop();
     if (env_.clock.MonotonicUs() >= until_us) return true;

@@ -58,8 +58,8 @@ class ApplyDelay {
 
   // Records.
 
-  /// Whether Take may be called. If not, the next records wait at the primary.
-  [[nodiscard]] bool CanTake();
+  /// Whether Take may be called for records of `bytes` in total. If not, they wait.
+  [[nodiscard]] bool CanTake(uint64_t bytes);
   /// Applies or delays the next record from the primary.
   void Take(const RecordHeader& header, std::string_view ops);
   /// Applies due records for about `slice_us`, and returns whether more work is ready. Disconnects
@@ -94,7 +94,7 @@ class ApplyDelay {
 
  private:
   [[nodiscard]] bool DelaysRecords() const;
-  [[nodiscard]] bool ShardHasCapacity() const;
+  [[nodiscard]] bool ShardHasCapacity(uint64_t bytes);
   [[nodiscard]] std::string Directory() const;
   [[nodiscard]] Result<void> Open(bool resume);
   [[nodiscard]] bool IsDue(const DelayedRecords::Record& record) const;

@@ -162,8 +162,10 @@ uint64_t ClusterReplica::ConfirmedBy(NodeId node) const {
 bool ClusterReplica::HasAnswered() const {
   const Durability& durability = shard_.durability();
   // Do not wait for records that a failing disk may never write.
-  if (durability.Refuses()) return true;
-  if (!shard_.HasReached(durability.promised(), shard_.newest().sequence)) return HasHungDisk();
+  if (!durability.CanAccept(0, LogUse::kLogout)) return true;
+  if (!shard_.HasReached(durability.promised(), shard_.newest().sequence) ||
+      durability.AwaitsSync())
+    return HasHungDisk();
   const ReplicaAcks& acks = shard_.replica_acks();
   return acks.IsCommitted(acks.awaited());
 }

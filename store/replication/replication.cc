@@ -188,7 +188,9 @@ bool Replication::Receive() {
   if (!link_->online() && persistence_ != nullptr && persistence_->disk_watch().stalls())
     return false;
   // If the disk is full, stop reading and leave the records on the primary.
-  const bool reads = !delay_.promoting() && (syncing_ || link_->found_redis() || delay_.CanTake());
+  const size_t bytes = link_->session() == nullptr ? 0 : link_->session()->waiting_bytes();
+  const bool reads =
+      !delay_.promoting() && (syncing_ || link_->found_redis() || delay_.CanTake(bytes));
   const bool more = reads && link_->Step(kSliceUs);
   return (!syncing_ && delay_.Step(*link_, kSliceUs)) || more;
 }

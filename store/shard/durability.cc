@@ -25,8 +25,13 @@ void Durability::NeedDisk(uint64_t sequence, SyncFor waiter) {
   if (journal_ != nullptr) journal_->NeedDisk(sequence, waiter);
 }
 
-bool Durability::CanAccept(uint64_t bytes) const {
-  return !snapshots_fail_ && (journal_ == nullptr || journal_->CanAccept(bytes));
+bool Durability::IsOutOfSpace() const { return journal_ != nullptr && journal_->IsOutOfSpace(); }
+
+bool Durability::AwaitsSync() const { return journal_ != nullptr && journal_->AwaitsSync(); }
+
+bool Durability::CanAccept(uint64_t bytes, LogUse use) const {
+  if (snapshots_fail_ && use != LogUse::kLogout) return false;
+  return journal_ == nullptr || journal_->CanAccept(bytes, use);
 }
 
 bool Durability::Refuses() const {

@@ -21,10 +21,20 @@ class Durability {
   [[nodiscard]] bool has_journal() const { return journal_ != nullptr; }
   /// The level that replies wait for, unless a policy says otherwise.
   [[nodiscard]] AckLevel promised() const { return promised_; }
+  /// The level that earlier writes must reach before a reply shows them. That is promised(), unless
+  /// a full disk keeps them from reaching it.
+  [[nodiscard]] AckLevel ReadLevel() const {
+    return IsOutOfSpace() ? AckLevel::kMemory : promised_;
+  }
+  /// See GroupCommit::IsOutOfSpace.
+  [[nodiscard]] bool IsOutOfSpace() const;
   /// Requests a sync up to record `sequence`, regardless of appendfsync.
   void NeedDisk(uint64_t sequence, SyncFor waiter = SyncFor::kReply);
-  /// Whether a command that logs `bytes` may run. False while the disk is full or snapshots fail.
-  [[nodiscard]] bool CanAccept(uint64_t bytes) const;
+  /// Whether a sync that NeedDisk has requested is still to come.
+  [[nodiscard]] bool AwaitsSync() const;
+  /// Whether a command that logs `bytes` may run. False while the disk is full or snapshots fail,
+  /// except for a logout that fits in the log's reserve.
+  [[nodiscard]] bool CanAccept(uint64_t bytes, LogUse use = LogUse::kOrdinary) const;
   /// Whether CanAccept is false for some number of bytes.
   [[nodiscard]] bool Refuses() const;
   /// Why CanAccept is false: kImagesFail, or kRefused with the log's message.
@@ -44,7 +54,7 @@ class Durability {
   /// While the directory lacks a complete state, no record counts as durable, because a restart
   /// could not load it.
   void set_disk_incomplete(bool incomplete) { disk_incomplete_ = incomplete; }
-  /// While set, all writes are refused because required snapshots are failing.
+  /// While set, all writes but logouts are refused because required snapshots are failing.
   void set_snapshots_fail(bool fail) { snapshots_fail_ = fail; }
 
   // For Shard.

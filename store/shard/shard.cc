@@ -199,12 +199,18 @@ bool Shard::EvictExcess(size_t budget) {
   return !FreeMemory() || (has_capacity && !budgets_.all.IsOver());
 }
 
+/// Whether empty records may advance the log's time. On a full disk they would use up the reserve
+/// for logouts, so expired entries then stay in memory, where no reader sees them.
+bool Shard::LogsTime() const {
+  return !following_ && !time_held_ && HasLogSpace(0, LogUse::kBegun);
+}
+
 bool Shard::SweepDead(size_t budget) {
   CHECK(!open_);
   // Entries are freed only once they have expired by the log's time, exactly as on a replica.
   if (!keys_.Sweep(InjectBug(Bug::kExpiresByOwnClock) ? now() : log_.last_time(), budget))
     return false;
-  if (following_ || time_held_) return true;
+  if (!LogsTime()) return true;
   const TimeMs logged = log_.last_time();
   const TimeMs due = keys_.NextDue();
   const bool passed = due != kNoDeadline && due <= now() && logged < now();
@@ -217,7 +223,7 @@ bool Shard::SweepDead(size_t budget) {
 void Shard::EndDue(size_t budget) {
   CHECK(!open_);
   const TimeMs due = keys_.NextDue();
-  if (following_ || time_held_ || due == kNoDeadline || due > now()) return;
+  if (due == kNoDeadline || due > now() || !LogsTime()) return;
   if (log_.last_time() < now()) Append(NextHeader(), {});
   (void)keys_.Sweep(now(), budget);
 }
@@ -320,9 +326,10 @@ void Shard::EndIteration() {
   if (GroupCommit* const journal = durability_.journal()) journal->EndIteration();
 }
 
-bool Shard::HasLogSpace(uint64_t bytes) const {
+bool Shard::HasLogSpace(uint64_t bytes, LogUse use) const {
   const GroupCommit* const journal = durability_.journal();
-  return journal == nullptr || journal->HasSpace(bytes + open_ops_.size(), /*kept=*/!open_);
+  if (open_) use = std::max(use, LogUse::kBegun);
+  return journal == nullptr || journal->HasSpace(bytes + open_ops_.size(), use);
 }
 
 uint64_t Shard::Reached(AckLevel level) const {

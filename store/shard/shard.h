@@ -147,9 +147,9 @@ class Shard {
   void ExpediteSafe(uint64_t sequence, SyncFor waiter = SyncFor::kReply);
   /// Releases all replies that wait for the journal, because it has been closed permanently.
   void ReleaseReplies() { released_ = log_.last(); }
-  /// Whether `bytes` of ops, plus those of the open record, fit in the log's reserved space. An
-  /// open record may also use the part set aside for ops that cannot be refused. O(1).
-  [[nodiscard]] bool HasLogSpace(uint64_t bytes) const;
+  /// Whether `bytes` of ops, plus those of the open record, fit in the space that the log has
+  /// reserved for `use`. An open record counts at least as LogUse::kBegun. O(1).
+  [[nodiscard]] bool HasLogSpace(uint64_t bytes, LogUse use = LogUse::kOrdinary) const;
 
   // Memory.
 
@@ -225,6 +225,7 @@ class Shard {
   bool EvictHistoryLocally(size_t bytes_max);
   [[nodiscard]] bool EvictExcess(size_t budget);
   [[nodiscard]] bool EvictExcessKeys();
+  [[nodiscard]] bool LogsTime() const;
   [[nodiscard]] bool SweepDead(size_t budget);
   [[nodiscard]] bool CompressIdle(size_t budget);
 

@@ -73,7 +73,7 @@ void GroupCommit::NeedDisk(uint64_t sequence, SyncFor waiter) {
 }
 
 void GroupCommit::EndIteration() {
-  if (!pending_.empty() || disk_wanted_ > synced_ || asked_ != 0) Advance();
+  if (!pending_.empty() || AwaitsSync() || asked_ != 0) Advance();
 }
 
 void GroupCommit::EndSegment() {
@@ -99,7 +99,7 @@ uint64_t GroupCommit::Reached(AckLevel level) const {
 }
 
 bool GroupCommit::WantsDisk() const {
-  return options_.policy == SyncPolicy::kAlways || disk_wanted_ > synced_;
+  return options_.policy == SyncPolicy::kAlways || AwaitsSync();
 }
 
 /// Whether each write waits for the running sync, and is synced in the same job. On a slow disk,
@@ -130,7 +130,7 @@ void GroupCommit::Advance() {
 }
 
 void GroupCommit::WriteIfPossible() {
-  if ((pending_.empty() && !writer_.ends_early()) || writer_.busy() || write_failing_) return;
+  if ((pending_.empty() && !writer_.ends_early()) || writer_.busy() || write_error_) return;
   // Only one fsync runs at a time. Delay the write until it finishes, so that the next fsync covers
   // as many records as possible.
   const bool joins = JoinsWriteAndSync();
@@ -173,12 +173,12 @@ void GroupCommit::Written(Result<void> result, std::string bytes, bool and_sync)
     // The records of a failed write are not acknowledged yet. They are rewritten at the same offset
     // once the disk recovers, and no new records are accepted until then.
     failed_ = std::move(bytes);
-    write_failing_ = true;
+    write_error_ = result.error().code;
     Refuse(std::move(result).error().message);
     StopIfDone();
     return events_.changed();
   }
-  write_failing_ = false;
+  write_error_.reset();
   written_ = batch_last_;
   batch_bytes_ = 0;
   batch_memory_ = 0;
@@ -256,7 +256,7 @@ void GroupCommit::Fail(Error error) {
 void GroupCommit::OnSpaceChanged() {
   if (writer_.full())
     Refuse(writer_.full_reason());
-  else if (!write_failing_)
+  else if (!write_error_)
     Accept();
   RecordAsked();
   Advance();
@@ -291,7 +291,7 @@ void GroupCommit::Accept() {
 void GroupCommit::Retry() {
   if (dead_ || refusal_.empty()) return;
   retry_timer_->Start(kRetryMs);
-  if (write_failing_ && !failed_.empty() && !writer_.busy()) {
+  if (write_error_ && !failed_.empty() && !writer_.busy()) {
     write_began_us_ = clock_.MonotonicUs();
     writer_.Write(std::exchange(failed_, std::string()), DiskFile::Then::kNothing,
                   [this](Result<void> result, std::string bytes) {
@@ -301,20 +301,20 @@ void GroupCommit::Retry() {
   Reserve(0);
 }
 
-bool GroupCommit::CanAccept(uint64_t bytes) const {
+bool GroupCommit::CanAccept(uint64_t bytes, LogUse use) const {
   if (refusal_.empty()) [[likely]]
     return true;
-  return !write_failing_ && HasSpace(bytes);
+  return !write_error_ && HasSpace(bytes, use);
 }
 
-bool GroupCommit::HasSpace(uint64_t bytes, bool kept) const {
-  const uint64_t spare = kept ? options_.log.reserve_bytes / 4 : 0;
-  return PendingBytes() + bytes + kFramesBytes + spare <= writer_.FreeBytes();
+bool GroupCommit::HasSpace(uint64_t bytes, LogUse use) const {
+  return PendingBytes() + bytes + kFramesBytes + options_.log.SpareBytes(use) <=
+         writer_.FreeBytes();
 }
 
 LogSpace GroupCommit::ReserveSpace(uint64_t bytes) {
   if (dead_) return LogSpace::kYes;  // After a fatal log error, no reply is sent anyway.
-  if (write_failing_) return LogSpace::kNo;
+  if (write_error_) return LogSpace::kNo;
   if (HasSpace(bytes)) return LogSpace::kYes;
   if (!refusal_.empty()) return LogSpace::kNo;
   const uint64_t record = bytes + kFramesBytes;
@@ -347,7 +347,7 @@ void GroupCommit::Stop(std::function<void(Result<void> result)> done) {
 
 void GroupCommit::StopIfDone() {
   if (!stopped_ || dead_ || writer_.busy() || syncing_) return;
-  if (write_failing_ || (!pending_.empty() && writer_.full())) {
+  if (write_error_ || (!pending_.empty() && writer_.full())) {
     return Stopped(cloakroom::Fail(Code::kNoSpace, "{}", refusal_));
   }
   if (!pending_.empty() || written_ != synced_) return;

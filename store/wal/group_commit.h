@@ -74,14 +74,16 @@ class GroupCommit {
 
   /// The newest record that has reached `level`: kMemory, kOs or kDisk. Never decreases.
   [[nodiscard]] uint64_t Reached(AckLevel level) const;
+  /// Whether a record that was given to NeedDisk is not synced yet.
+  [[nodiscard]] bool AwaitsSync() const { return disk_wanted_ > synced_; }
 
   /// Whether a command that logs about `bytes` may run. False after a failed write, or if the disk
   /// is full and the reserved space is low. The command must then be refused (MISCONF). A record
   /// that is appended anyway waits in memory until the disk recovers. O(1).
-  [[nodiscard]] bool CanAccept(uint64_t bytes) const;
-  /// Whether a record of `bytes` fits in the reserved space, and so will never wait for space.
-  /// `kept` excludes the part that is set aside for records that cannot be refused. O(1).
-  [[nodiscard]] bool HasSpace(uint64_t bytes, bool kept = true) const;
+  [[nodiscard]] bool CanAccept(uint64_t bytes, LogUse use = LogUse::kOrdinary) const;
+  /// Whether a record of `bytes` fits in the space that is reserved for `use`, and so will never
+  /// wait for space. O(1).
+  [[nodiscard]] bool HasSpace(uint64_t bytes, LogUse use = LogUse::kOrdinary) const;
   /// Requests space for a record of `bytes`. kYes: HasSpace(bytes). kLater: the next EndIteration
   /// reserves more space. kNo: the disk is full, and the reservation is not retried for a
   /// second.
@@ -90,6 +92,9 @@ class GroupCommit {
   [[nodiscard]] const std::string& denied_reason() const;
   /// A message that explains why writes are refused. Empty while they are accepted.
   [[nodiscard]] const std::string& refusal() const { return refusal_; }
+  /// Whether accepted records cannot be written because the disk is full. That happens only on a
+  /// file system that does not keep space reserved.
+  [[nodiscard]] bool IsOutOfSpace() const { return write_error_ == Code::kNoSpace; }
   /// Whether the disk lags so much that commands should pause until the `changed` event.
   [[nodiscard]] bool Congested() const;
 
@@ -166,8 +171,8 @@ class GroupCommit {
   int64_t last_sync_us_ = 0;    // duration of the last sync
   int64_t write_began_us_ = 0;  // also set when a segment is being created
   int64_t reserve_began_us_ = 0;
-  int64_t segment_retry_us_ = 0;  // earliest time to retry creating a segment
-  bool write_failing_ = false;
+  int64_t segment_retry_us_ = 0;     // earliest time to retry creating a segment
+  std::optional<Code> write_error_;  // of the last write
   std::string refusal_;
   uint64_t asked_ = 0;           // size of the largest record waiting for space
   uint64_t denied_ = 0;          // size of the smallest record that was denied space

@@ -107,7 +107,7 @@ void WalWriter::NextSegment(uint64_t first, uint64_t synced, TimeMs newest_time,
   making_->header = {
       .history = options_.history, .first = first, .synced = synced, .newest_time = newest_time};
   making_->path = PathOf(first);
-  making_->end = kWalHeaderBytes + bytes + options_.reserve_bytes;
+  making_->end = kWalHeaderBytes + bytes + options_.AheadBytes();
   making_->done = std::move(done);
   disk_.Open(making_->path, Disk::Mode::kCreate, WhileAlive([this](Result<DiskFilePtr> file) {
                if (!file) return EndMaking(tl::unexpected(std::move(file).error()));
@@ -201,7 +201,7 @@ void WalWriter::RecordSynced(uint64_t end) {
 
 void WalWriter::Reserve(uint64_t ahead, uint64_t asked) {
   ahead_ = ahead;
-  const uint64_t wanted = offset_ + ahead + options_.reserve_bytes;
+  const uint64_t wanted = offset_ + ahead + options_.AheadBytes();
   if (reserving_ || making_ || !can_reserve_ || allocated_ >= wanted + asked) return;
   // Reserves no more than the segment's final size, and takes small steps while space is short.
   const uint64_t step =
@@ -227,7 +227,7 @@ void WalWriter::ReserveTo(uint64_t end, const SpaceRequest& request) {
       Log(LogLevel::kWarning, "{}. A full disk will be noticed only when it is written to.",
           result.error().message);
     }
-    if (full_) return ReserveMinimum(options_.reserve_bytes / 4);
+    if (full_) return ReserveMinimum(options_.SpareBytes(LogUse::kOrdinary));
     space_changed_();
   });
 }
@@ -239,7 +239,7 @@ void WalWriter::ReserveMinimum(uint64_t bytes) {
   reserving_ = allocated_ < end && bytes >= options_.reserve_bytes / 256;
   if (!reserving_) return space_changed_();
   newest_->Allocate(end, DiskFile::Fill::kNothing, [this, end, bytes](const Result<void>& result) {
-    if (!result && result.error().code == Code::kNoSpace) return ReserveMinimum(bytes * 3 / 4);
+    if (!result && result.error().code == Code::kNoSpace) return ReserveMinimum(bytes * 15 / 16);
     reserving_ = false;
     if (result) allocated_ = std::max(allocated_, end);
     space_changed_();

@@ -10,6 +10,7 @@
 #include "store/base/result.h"
 #include "store/base/time.h"
 #include "store/env/disk.h"
+#include "store/op/log_space.h"
 #include "store/wal/wal_recovery.h"
 #include "store/wal/wal_segment.h"
 #include "store/wal/wal_tail.h"
@@ -26,12 +27,21 @@ class WalWriter {
     HistoryId history{};
     /// A new segment starts once this size is reached. A batch is never split across segments.
     uint64_t segment_bytes = uint64_t{64} << 20;
-    /// The minimum space to reserve beyond the written bytes.
+    /// The minimum space to reserve beyond the written bytes, besides that for logouts.
     uint64_t reserve_bytes = uint64_t{4} << 20;
     /// An old segment is retained while the later ones total less than `keep_bytes`, or while its
     /// newest record is younger than `keep_ms`. 0 disables either rule.
     uint64_t keep_bytes = 0;
     TimeMs keep_ms = 0;
+
+    /// The reserved space that a record for `use` must leave unused. Logouts have half of
+    /// `reserve_bytes` to themselves. What they leave is for a new epoch and for the next startup.
+    [[nodiscard]] uint64_t SpareBytes(LogUse use) const {
+      const uint64_t sixteenths = use == LogUse::kOrdinary ? 13 : use == LogUse::kBegun ? 9 : 1;
+      return reserve_bytes / 16 * sixteenths;
+    }
+    /// The space to keep reserved beyond the written bytes.
+    [[nodiscard]] uint64_t AheadBytes() const { return reserve_bytes + SpareBytes(LogUse::kBegun); }
   };
   using Done = DiskFile::Done;
   using WriteDone = DiskFile::WriteDone;
@@ -70,7 +80,7 @@ class WalWriter {
 
   // Space.
 
-  /// Reserves space for `ahead` pending bytes plus `reserve_bytes`, and `asked` more if available.
+  /// Reserves space for `ahead` pending bytes plus AheadBytes, and `asked` more if available.
   void Reserve(uint64_t ahead, uint64_t asked = 0);
   /// The `asked` amount that the last Reserve was denied, or 0. This alone does not set full().
   [[nodiscard]] uint64_t denied() const { return denied_; }

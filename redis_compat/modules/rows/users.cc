@@ -321,7 +321,7 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
     TRY_VOID(ReplaceUser(ctx, key, old, {}));
   else
     TRY_VOID(CheckCapacityToRevoke(ctx, args[1]));
-  ApplyAckPolicy(ctx, args[1]);
+  WaitUntilFinal(ctx, args[1]);
   // Deleting the user's row frees enough memory for the revocation mark.
   const bool lacks_memory = !old.exists() && ctx.shard.evictor().IsStuck();
   RevokeUser(ctx.keys.sessions(), args[1], args[2], {}, ctx.now, ctx.batch, {}, lacks_memory);
@@ -439,6 +439,7 @@ constexpr CommandSpec kUsers[] = {
                UserOf, "Deletes a user record, and ends all of the user's sessions", "ns user-id",
                UserDelete)
         .With(kUserDeleteRouting)
+        .LogsOut()
         .With(FixedFootprint<Footprint::kLists, kAnyValue>),
     UserCountCommand(),
     WithSecrets(RowCommand("user.scan", -2, kReadonly | kAudited, "user dangerous", 0, nullptr,

@@ -64,6 +64,14 @@ std::optional<LoginArgs> LoginIn(Args args) {
 }
 
 template <typename Arguments>
+bool HasLogoutOption(Args args) {
+  const auto options = Arguments::Parse(args);
+  return options && options->logout;
+}
+
+bool RemembersForNoTime(Args args) { return args[2] == "0"; }
+
+template <typename Arguments>
 constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flags, KeyRange keys,
                                  std::string_view summary, Handler handler,
                                  const Routing& routing = {}) {
@@ -118,7 +126,7 @@ constexpr CommandSpec DestroyRow() {
   row.find_keys = FindDestroyed;
   row.redact = RedactDestroy;
   // Destroying an old id also ends its session in the slot to which ROTATE TO has moved it.
-  return row.With(FixedFootprint<Footprint::kTokens, Footprint::kSessions>);
+  return row.With(FixedFootprint<Footprint::kTokens, Footprint::kSessions>).LogsOut();
 }
 
 // Client libraries reject commands with keys in several slots, so COMMAND reports the namespace as
@@ -190,7 +198,8 @@ constexpr CommandSpec kSession[] = {
         "session.set", -2, kShrink | kMayGrow, kFirstKey,
         "Changes a session's fields, metadata or timeouts; LOGOUT logs its user out",
         Limited<SessionSet>)
-        .With(SessionSetFootprint),
+        .With(SessionSetFootprint)
+        .LogsOut(HasLogoutOption<opt::SessionSet>),
     TokenRow<opt::SessionIncr>("session.incr", -4, kGrow, kFirstKey,
                                "Increments an integer field of a session", Limited<SessionIncr>),
     TokenRow<opt::SessionTouch>(
@@ -216,7 +225,8 @@ constexpr CommandSpec kSession[] = {
     Newer(TokenRow<opt::SessionRemember>(
               "session.remember", -3, kEnd, kFirstKey,
               "Returns a secret that can resume a session after its token is lost or has timed out",
-              Limited<SessionRemember>),
+              Limited<SessionRemember>)
+              .LogsOut(RemembersForNoTime),
           "0.6.0"),
     Newer(SessionRow<opt::SessionResume>(
               "session.resume", -3, kEnd | kUserSessions | kNoScript | kNoMulti, kSecond,
@@ -226,7 +236,8 @@ constexpr CommandSpec kSession[] = {
     Newer(SessionRow<opt::SessionForget>("session.forget", -3,
                                          kEnd | kUserSessions | kNoScript | kNoMulti, kSecond,
                                          "Logs out: ends the remembered session of a secret",
-                                         SessionForget, ByDeviceId(kEndingRouting)),
+                                         SessionForget, ByDeviceId(kEndingRouting))
+              .LogsOut(),
           "0.6.0"),
     Newer(TokenRow<opt::SessionLoad>("session.load", -3, kReadonly | kFast, kSecond,
                                      "Reads the session of a framework's id, without extending it",
@@ -236,7 +247,8 @@ constexpr CommandSpec kSession[] = {
     Newer(TokenRow<opt::SessionSave>("session.save", -3, kShrink | kMayGrow, kSecond,
                                      "Creates, changes or extends the session of a framework's id",
                                      Limited<SessionSave>)
-              .With(SessionSaveFootprint),
+              .With(SessionSaveFootprint)
+              .LogsOut(HasLogoutOption<opt::SessionSave>),
           "0.4.0"),
     SessionRow<opt::SessionList>(
         "session.list", -3, kReadonly | kUserSessions, kSecond,
@@ -247,18 +259,22 @@ constexpr CommandSpec kSession[] = {
         "Incrementally lists the sessions of a namespace", SessionScan, kSessionScanRouting)),
     SessionRow<opt::SessionRevoke>("session.revoke", -4, kRevoke | kUserSessions, kSecond,
                                    "Ends a user's sessions, all or by handle, and counts them",
-                                   SessionRevoke, kRevokeRouting),
+                                   SessionRevoke, kRevokeRouting)
+        .LogsOut(),
     Dangerous(SessionRow<opt::SessionRevokeAll>(
-        "session.revokeall", -2, kRevoke | kAudited | kShowsKey, kNoKeys,
-        "Ends all sessions of a namespace", Limited<SessionRevokeAll>, kRevokeAllRouting)),
+                  "session.revokeall", -2, kRevoke | kAudited | kShowsKey, kNoKeys,
+                  "Ends all sessions of a namespace", Limited<SessionRevokeAll>, kRevokeAllRouting)
+                  .LogsOut()),
     Newer(Dangerous(SessionRow<opt::SessionRevokeMatch>(
-              "session.revokematch", -2, kEnd | kAudited | kShowsKey, kNoKeys,
-              "Incrementally ends the sessions of a namespace that match", SessionRevokeMatch,
-              kRevokeMatchRouting)),
+                        "session.revokematch", -2, kEnd | kAudited | kShowsKey, kNoKeys,
+                        "Incrementally ends the sessions of a namespace that match",
+                        SessionRevokeMatch, kRevokeMatchRouting)
+                        .LogsOut()),
           "0.4.0"),
     BlockRow<opt::SessionBlock>("session.block", -3,
                                 "Ends a user's sessions, and refuses further logins", SessionBlock,
-                                kEndingRouting),
+                                kEndingRouting)
+        .LogsOut(),
     BlockRow<opt::SessionUnblock>("session.unblock", 3, "Lets a blocked user log in again",
                                   SessionUnblock),
     Newer(Dangerous(SessionRow<opt::SessionBlocked>(

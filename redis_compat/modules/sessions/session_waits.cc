@@ -177,6 +177,8 @@ Result<void> AwaitHistoryRecords(CommandContext& ctx) {
   const TimeMs due = space.table().NextDue();
   const bool lags = space.IsFreeingRevoked() || (due != kNoDeadline && due + kSweepLagMs < ctx.now);
   if (!lags || ctx.client.multi.in_exec || ctx.shard.following()) return {};
+  // On a full disk, the log's time may stand still, and expiry with it.
+  if (!space.IsFreeingRevoked() && ctx.shard.durability().Refuses()) return {};
   TRY(const bool may_wait, MayWaitUpTo(ctx, kSweepWaitMaxMs));
   if (may_wait) return ctx.RetryAfter(1);
   return Fail(Code::kVerbatim, "TRYAGAIN Many sessions are still being added to the history");

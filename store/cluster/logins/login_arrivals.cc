@@ -57,7 +57,10 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
                         AckLevel::kMemory);
     return true;
   }
-  if (!rpc_.Serves(message->next.slot()) || !rpc_.MayLog(2 * asked.payload.size())) return false;
+  const bool logs_out = message->operation == LoginMessage::Operation::kEnd;
+  if (!rpc_.Serves(message->next.slot()) ||
+      !rpc_.MayLog(2 * asked.payload.size(), logs_out ? LogUse::kLogout : LogUse::kOrdinary))
+    return false;
   // Account for the time that the message was queued, so that the delay does not extend the
   // session.
   message->now += (rpc_.NowUs() - asked.received_us) / 1000;
@@ -152,7 +155,7 @@ bool LoginArrivals::End(const LoginMessage& message, LoginAnswer& answer) {
   } else if (const FoundSession found = FindAllowed(sessions, message, shard_.now());
              found.entry != nullptr) {
     if (!rpc_.Serves(found.key.slot()) || logins_.IsParked(found.key)) return false;
-    level_ = CrossShardLevel(sessions, sessions.NamespaceOf(found.view).name, false);
+    level_ = LogoutLevel(sessions.PolicyOf(&sessions.NamespaceOf(found.view)));
     const PresentedToken token({}, message.next);
     answer.has_ended = DestroySessions(sessions, {&token, 1}, shard_.now(), batch_) > 0;
   } else if (found.reused_elsewhere && !successor) {

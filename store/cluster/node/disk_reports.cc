@@ -65,7 +65,7 @@ TimeMs DiskReports::HungMs(NodeId node) const {
 }
 
 bool DiskReports::AreOthersImpaired(const Topology& topology, SinceContact since_contact_ms) const {
-  bool any = false;
+  bool any = own_.state == DiskState::kFull;
   for (const TopologyNode& node : topology.nodes) {
     if (node.id == self_ || node.witness || node.standby) continue;
     if (Of(node.id) != Report())

@@ -41,7 +41,8 @@ class DiskReports {
   [[nodiscard]] Report Of(NodeId node) const;
   /// How long the disk of `node` has been hung, or 0.
   [[nodiscard]] TimeMs HungMs(NodeId node) const;
-  /// Whether there are other live nodes with data, and each has a slow, hung or full disk.
+  /// Whether each other live node with data has a slow, hung or full disk. If there is no such
+  /// node, whether this node's disk is full.
   [[nodiscard]] bool AreOthersImpaired(const Topology& topology,
                                        SinceContact since_contact_ms) const;
   /// Whether the disks allow this primary to hand its role to `node`.

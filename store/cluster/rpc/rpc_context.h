@@ -58,11 +58,12 @@ struct RpcContext {
     return peers.own == nullptr || ((*peers.own)[slot] && !(*peers.held)[slot]);
   }
   /// The gate for writes outside commands: whether a record with `value_bytes` may be logged.
-  [[nodiscard]] bool MayLog(uint64_t value_bytes = 0) const {
+  [[nodiscard]] bool MayLog(uint64_t value_bytes = 0, LogUse use = LogUse::kOrdinary) const {
     if (is_log_closed) return false;
     const uint64_t bytes = value_bytes + (32 << 10);
-    return (may_write || InjectBug(Bug::kLogsWhilePaused)) && shard.durability().CanAccept(bytes) &&
-           (shard.HasLogSpace(bytes) ||
+    return (may_write || InjectBug(Bug::kLogsWhilePaused)) &&
+           shard.durability().CanAccept(bytes, use) &&
+           (shard.HasLogSpace(bytes, use) ||
             shard.durability().ReserveLogSpace(bytes) == LogSpace::kYes);
   }
   /// Expedites all changes so far to `level`. Returns the record to pass to Shard::HasReached.

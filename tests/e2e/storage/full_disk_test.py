@@ -8,13 +8,32 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import urllib.request
 
 import servers
 from clusters import ClusterCase, Node, is_whole, primary_of
 from isolation import isolate
+from logouts import prepare_logouts
 from on_disk import InFolder, info, kill, wait_for
 from resp import ReplyError
 from slow import slow
+
+
+def fill_disk(folder):
+    """Takes all free space, as another program's log would."""
+    with open(os.path.join(folder, "ballast"), "ab", buffering=0) as file:
+        for size in 1 << 16, 4096:
+            with contextlib.suppress(OSError):
+                while True:
+                    file.write(b"x" * size)
+
+
+def fill_log(client):
+    """Writes until even the smallest write is refused."""
+    for size in 100_000, 1000, 1:
+        with contextlib.suppress(ReplyError):
+            while True:
+                client.call("SET", "filler", "x" * size)
 
 
 class FullDiskTest(InFolder):
@@ -93,18 +112,19 @@ class FullDiskTest(InFolder):
             options = ("--save", "", "--auto-aof-rewrite-percentage", "0")
             client = self.start(*options, folder=mount)
             client.call("SET", "before", "1")
+            ends = [(end, client.call("SESSION.CREATE", "web", "ana")[1])
+                    for end in (kill, kill, servers.Server.stop, kill)]
             with self.assertRaises(ReplyError):
                 for number in range(2000):
                     client.call("SET", f"k{number}", "x" * 20000)
-            for end in (kill, kill, servers.Server.stop, kill):
-                with open(os.path.join(mount, "rest"), "ab") as rest, self.assertRaises(OSError):
-                    while True:
-                        os.write(rest.fileno(), b"x" * 4096)
+            for end, token in ends:
+                fill_disk(mount)
                 end(self.server)
                 client = self.start(*options, folder=mount)
                 self.assertEqual(client.call("GET", "before"), b"1")
                 wait_for(lambda: info(client, "aof_last_write_status") == "err")
-            os.unlink(os.path.join(mount, "rest"))
+                self.assertEqual(client.call("SESSION.DESTROY", token), 1)
+            os.unlink(os.path.join(mount, "ballast"))
             subprocess.run(["mount", "-o", "remount,size=200m", mount], check=True)
             wait_for(lambda: self.is_taken(client))
             self.server.stop()
@@ -135,6 +155,52 @@ class FullDiskTest(InFolder):
             client = self.start("--save", "", folder=mount)
             self.assertEqual(client.call("GET", "after"), b"1")
             self.assertEqual(client.call("EXISTS", f"k{written - 1}"), 1)
+            self.server.stop()
+
+    def test_logins_can_be_ended_on_a_full_disk(self):
+        with self.small_disk() as mount:
+            admin_port = servers.free_port()
+            client = self.start("--admin-port", admin_port, folder=mount)
+            logouts = prepare_logouts(client)
+            staying, queued = (client.call("SESSION.CREATE", "shop", "ana")[1] for _ in range(2))
+            fill_disk(mount)
+            fill_log(client)
+            for words in logouts:
+                client.call(*words)
+            for words in (("SESSION.SET", staying, "FIELDS", 1, "LOGOUT", "x"),
+                          ("SESSION.SAVE", "web", "a-new-visitor", "LOGOUT"),
+                          ("SESSION.REMEMBER", staying, 60), ("SESSION.CREATE", "shop", "bo")):
+                self.assert_refused(client, *words)
+            client.call("MULTI")
+            client.call("SESSION.DESTROY", queued)
+            self.assert_refused(client, "SET", "key", "value")
+            self.assert_refused(client, "EXEC", error="EXECABORT")
+            client.call("MULTI")
+            client.call("SESSION.DESTROY", queued)
+            self.assertEqual(client.call("EXEC"), [1])
+            with urllib.request.urlopen(f"http://127.0.0.1:{admin_port}/readyz") as page:
+                self.assertEqual(page.status, 200, "a load balancer would stop reads and logouts")
+            kill(self.server)
+            client = self.start(folder=mount)
+            self.assertEqual(client.call("SESSION.STATS", "web")[1], 0)
+            self.assertIsNotNone(client.call("SESSION.BLOCKED", "web", "USER", "blocked"))
+            self.assertIsNotNone(client.call("SESSION.GET", staying))
+            self.assertIsNone(client.call("SESSION.GET", queued))
+            self.server.stop()
+
+    @slow
+    def test_reserve_holds_the_stated_number_of_logouts_and_reads_outlast_it(self):
+        with self.small_disk() as mount:
+            client = self.start(folder=mount)
+            tokens = [client.call("SESSION.CREATE", "web", user)[1] for user in range(35_000)]
+            fill_disk(mount)
+            fill_log(client)
+            with self.assertRaisesRegex(ReplyError, "MISCONF"):
+                while True:
+                    client.call("SESSION.DESTROY", tokens[-1])
+                    tokens.pop()
+            self.assertGreater(35_000 - len(tokens), 20_000)
+            self.assertIsNotNone(client.call("SESSION.GET", tokens[-1]))
             self.server.stop()
 
     def test_disk_with_room_for_only_two_snapshots_works_but_raises_a_warning(self):
@@ -169,8 +235,7 @@ class FullDiskTest(InFolder):
 
 
 class ClusterTest(ClusterCase):
-    @slow
-    def test_primary_with_a_full_disk_fails_over_to_a_replica(self) -> None:
+    def form_on_small_disks(self):
         self.needs_failover = True
         nodes = [Node() for _ in range(3)]
         for node in nodes:
@@ -179,13 +244,37 @@ class ClusterTest(ClusterCase):
             self.addCleanup(subprocess.run, ["umount", "-l", node.folder], check=True)
             self.addCleanup(self.end, node)
         self.join(nodes, "--save", "")
+        return nodes
+
+    @slow
+    def test_full_disks_stop_neither_reads_nor_logouts_nor_a_failover(self) -> None:
+        nodes = self.form_on_small_disks()
+        client = nodes[0].connect()
+        self.addCleanup(client.close)
+        logouts = prepare_logouts(client)
+        staying = client.call("SESSION.CREATE", "shop", "ana")[1]
+        client.call("WAIT", 2, 0)
+        for node in nodes:
+            fill_disk(node.folder)
+        dead = primary_of(nodes)
+        kill(dead.server)
+        node = next(node for node in nodes if node is not dead)
+        self.assertIsNotNone(node.insist("SESSION.GET", staying))
+        client = node.connect()
+        self.addCleanup(client.close)
+        fill_log(client)
+        for words in logouts:
+            node.insist(*words)
+        self.assertEqual(node.insist("SESSION.STATS", "web")[1], 0)
+        self.assertIsNotNone(node.insist("SESSION.GET", staying))
+
+    @slow
+    def test_primary_with_a_full_disk_fails_over_to_a_replica(self) -> None:
+        nodes = self.form_on_small_disks()
         full = primary_of(nodes)
         client = next(node for node in nodes if node is not full).connect()
         self.addCleanup(client.close)
-        ballast = os.path.join(full.folder, "ballast")
-        with open(ballast, "wb", buffering=0) as file, contextlib.suppress(OSError):
-            while True:
-                file.write(b"x" * (1 << 16))
+        fill_disk(full.folder)
 
         def is_replaced() -> bool:
             with contextlib.suppress(ReplyError):  # until the disk takes no more, and for a moment
@@ -194,7 +283,7 @@ class ClusterTest(ClusterCase):
 
         wait_for(is_replaced)
         self.assertEqual(client.call("SET", "k", "v"), b"OK")
-        os.remove(ballast)
+        os.remove(os.path.join(full.folder, "ballast"))
         wait_for(lambda: is_whole(full, 3))
 
 

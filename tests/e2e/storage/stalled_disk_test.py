@@ -11,6 +11,7 @@ import urllib.request
 
 import servers
 from clusters import Node, ShardsCase, is_level, is_whole, primary_of
+from logouts import prepare_logouts
 from on_disk import InFolder, info, wait_for
 from resp import ReplyError
 from slow import slow
@@ -75,24 +76,48 @@ class OneServerTest(InFolder):
                 self.assertEqual(self.client.call("GET", "count"), b"%d" % count)
             self.assertEqual(self.restart().call("GET", "count"), b"500")
 
-    def test_revocations_wait_for_fsync_and_logouts_do_not(self):
-        self.client.call("SESSION.POLICY", "web", "SET", "on-reuse", "revoke", "max", 1)
-        made = [self.client.call("SESSION.CREATE", "web", user) for user in "abcdef"]
-        self.client.call("SESSION.ROTATE", made[0][1])
-        for words in (["SESSION.GET", made[0][1]], ["SESSION.REVOKE", "web", "b", "ALL"],
-                      ["SESSION.REVOKE", "web", "c", "HANDLE", 1, made[2][3]],
-                      ["SESSION.REVOKEALL", "shop"]):
-            with contextlib.closing(self.server.connect()) as revoking:
+    def test_every_logout_waits_for_fsync_and_delays_no_other_client(self):
+        self.client.call("SESSION.POLICY", "strict", "SET", "on-reuse", "revoke", "max", 1)
+        reused = self.client.call("SESSION.CREATE", "strict", "thief")[1]
+        self.client.call("SESSION.ROTATE", reused)
+        self.client.call("SESSION.CREATE", "strict", "evicted")
+        logouts = [*prepare_logouts(self.client), ["SESSION.GET", reused],
+                   ["SESSION.CREATE", "strict", "evicted"], ["SESSION.DESTROY", reused],
+                   ["SESSION.SAVE", "strict", "id", "RESTART"], ["FLUSHALL"]]
+        self.client.call("SESSION.SAVE", "strict", "id")
+        for words in logouts:
+            with contextlib.closing(self.server.connect()) as leaving:
+                token = self.client.call("SESSION.CREATE", "other", "staying")[1]
                 with stalled(self.server, "syncs") as waiting:
-                    revoking.send(*words)
+                    leaving.send(*words)
                     wait_for(waiting)
-                    self.client.call("SESSION.CREATE", "web", "d")  # evicts
-                    self.client.call("SESSION.DESTROY", made[4][1])
-                    self.client.call("SESSION.REVOKE", "web", "f", "HANDLE", 1, made[5][3],
-                                     "NOSYNC")
-                    self.assertFalse(has_reply(revoking), words)
-                revoking.read()
-        self.assertEqual(self.client.call("SESSION.STATS", "web")[1], 1)
+                    for _ in range(3):
+                        self.client.call("SESSION.GET", token)
+                    token = self.client.call("SESSION.CREATE", "other", "staying")[1]
+                    self.client.call("SESSION.ROTATE", token)
+                    self.client.call("SESSION.SAVE", "other", token, "LOGOUT")  # a new visitor
+                    self.assertFalse(has_reply(leaving), words)
+                leaving.read()
+
+    def test_logouts_under_a_lower_ack_policy_do_not_wait_for_fsync(self):
+        for ack in "os", "memory":
+            self.client.call("SESSION.POLICY", "web", "SET", "ack", ack, "max", 1)
+            tokens = [self.client.call("SESSION.CREATE", "web", user)[1] for user in "abc"]
+            with stalled(self.server, "syncs"):
+                self.assertEqual(self.client.call("SESSION.DESTROY", tokens[0]), 1)
+                self.assertEqual(self.client.call("SESSION.DESTROY", tokens[0]), 0)
+                self.client.call("SESSION.SET", tokens[1], "LOGOUT")
+                self.client.call("SESSION.CREATE", "web", "c")  # evicts
+
+    def test_logouts_share_an_fsync(self):
+        tokens = [self.client.call("SESSION.CREATE", "web", user)[1] for user in range(50)]
+        clients = [self.enterContext(contextlib.closing(self.server.connect())) for _ in tokens]
+        with stalled(self.server, "syncs") as waiting:
+            for client, token in zip(clients, tokens):
+                client.send("SESSION.DESTROY", token)
+            wait_for(lambda: waiting() and self.client.call("SESSION.STATS", "web")[1] == 0)
+            self.assertLessEqual(len(waiting()), 2, "the log's fsync, and the probe's")
+        self.assertEqual([client.read() for client in clients], [1] * 50)
 
     def test_stalled_log_write_delays_only_the_replies_that_depend_on_it(self):
         self.client.call("SESSION.POLICY", "web", "SET", "ack", "memory")
@@ -136,6 +161,20 @@ class OneServerTest(InFolder):
         resource.prlimit(pid, resource.RLIMIT_FSIZE, limits)
         wait_for(lambda: info(self.client, "disk_status") == "ok")
         self.assertEqual(self.client.call("SET", "key", "value"), b"OK")
+
+    def test_reads_go_on_when_the_reserved_space_turns_out_to_be_gone(self):
+        pid = self.server.process.pid
+        token = self.client.call("SESSION.CREATE", "web", "ana")[1]
+        limits = resource.prlimit(pid, resource.RLIMIT_FSIZE)
+        resource.prlimit(pid, resource.RLIMIT_FSIZE, (0, limits[1]))
+        with self.assertRaises((EOFError, OSError, ReplyError), msg="the write is not confirmed"):
+            self.client.call("SET", "key", "value")
+        with contextlib.closing(self.server.connect()) as client:
+            self.assertIsNotNone(client.call("SESSION.GET", token))
+            self.assertRaisesRegex(ReplyError, "MISCONF", client.call, "SESSION.DESTROY", token)
+            resource.prlimit(pid, resource.RLIMIT_FSIZE, limits)
+            wait_for(lambda: info(client, "disk_status") == "ok")
+            self.assertEqual(client.call("SESSION.DESTROY", token), 1)
 
     def test_server_runs_with_closed_standard_streams(self):
         with servers.cloakroom(under=("sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh")) as server:

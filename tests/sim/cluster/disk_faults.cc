@@ -1,6 +1,7 @@
 #include "tests/sim/cluster/disk_faults.h"
 
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -172,7 +173,88 @@ void HangVoterDiskForLong(World& world, Host& /*primary*/) {
     world.Problem("a node with a hung disk keeps its vote");
 }
 
+/// Checks that a session can be read through the node that the client has, with pauses no longer
+/// than a failover.
+void KeepReading(World& world, const std::string& token, const bool& goes_on) {
+  constexpr int64_t kPauseMaxMs = 3000;
+  RespClient client(world);
+  client.patience_ms = 1000;
+  for (int64_t read_ms = world.now_ms(); world.is_open() && goes_on; world.SleepUpTo(100)) {
+    const RespValue reply = client.Ask({"SESSION.GET", token});
+    if (world.now_ms() - read_ms > kPauseMaxMs)
+      return world.Problem("full disks stop reads: {}", reply.Shown());
+    if (reply["user"].text == "reader") read_ms = world.now_ms();
+  }
+}
+
+/// Writes until no node that could become the primary has room in its log.
+void UseUpLogs(World& world) {
+  RespClient client(world);
+  const size_t bytes = 20'000 + world.random().Below(200'000);
+  for (int refusals = 0; refusals < 10 && world.is_open();) {
+    const bool is_refused =
+        client.Ask({"SET", "{disk}large", std::string(bytes, 'x')}).Says("MISCONF");
+    refusals = is_refused ? refusals + 1 : 0;
+    if (is_refused) world.Sleep(200);
+  }
+}
+
+void CheckLogoutsWork(World& world, const Words& tokens) {
+  const std::vector<Words> logouts = {{"SESSION.DESTROY", tokens[1]},
+                                      {"SESSION.REVOKE", "disk", "revoked", "ALL"},
+                                      {"SESSION.BLOCK", "disk", "blocked"}};
+  RespClient client(world);
+  for (size_t i = 0; i < logouts.size(); ++i) {
+    const RespValue reply = client.Ask(logouts[i]);
+    if (reply.number() != 1 || !client.Ask({"SESSION.GET", tokens[i + 1]}).is_null())
+      world.Problem("{} fails on full disks: {}", logouts[i][0], reply.Shown());
+  }
+}
+
+/// Another program fills all disks, and takes each block that becomes free. The primary may die
+/// too, while the logs still have room.
+void FillAllDisks(World& world, Host& primary) {
+  RespClient client(world);
+  Words tokens;
+  for (const char* const user : {"reader", "leaving", "revoked", "blocked"}) {
+    tokens.push_back(fmt::format("{{disk}}-the-session-of-the-{}-user", user));
+    client.Insist({"SESSION.PUT", "disk", tokens.back(), user});
+  }
+  client.Insist({"SESSION.DESTROY", tokens[0] + "-unknown"});  // waits for the replicas
+  for (Host* const host : world.Members()) {
+    host->disk.block_bytes = 4096;
+    host->disk.capacity_bytes = 0;
+  }
+  const auto reads = std::make_shared<bool>(true);
+  world.Spawn([&world, token = tokens[0], reads] { KeepReading(world, token, *reads); });
+  if (!world.has_log || world.Chance(50)) {
+    primary.Kill();
+    primary.starts_ms = Host::kNever;
+    world.Sleep(4000);
+  }
+  if (world.has_log) UseUpLogs(world);
+  if (primary.disk.reserves) CheckLogoutsWork(world, tokens);
+  CheckRolesStay(world, 12'000);
+  if (std::ranges::none_of(world.Members(), [](Host* host) {
+        return host->runs() && WhyHostNotReady(*host).empty();
+      }))
+    world.Problem("no node with a full disk is ready");
+  *reads = false;
+  // A node that returned before the others have noticed their space would rightly take over.
+  for (Host* const host : world.Members()) host->disk.capacity_bytes = UINT64_MAX;
+  world.Sleep(2500);
+  primary.starts_ms = 0;
+}
+
 void DirectDiskFault(World& world, uint64_t seed) {
+  constexpr void (*kFaults[])(World&, Host&) = {
+      HangPrimaryDisk,           SlowAllDisks,       HangPrimaryDisk, HangReplicaDisk,
+      FailPrimaryWrites,         HangMostVoterDisks, HangAllSyncs,    HangVoterDiskForLong,
+      HangPrimaryAmongSlowDisks, FillAllDisks,       FillAllDisks};
+  const auto fault = kFaults[seed % std::size(kFaults)];
+  const bool reserves = world.Chance(70);
+  for (Host* const host : world.Hosts([&](Host& /*each*/) { return fault == FillAllDisks; }))
+    host->disk.reserves = reserves;
   Bootstrap(world, 3 + world.random().Below(2));
   const auto is_well = [&world] {
     return world.IsWhole() && std::ranges::all_of(world.Members(), [&](Host* host) {
@@ -188,11 +270,7 @@ void DirectDiskFault(World& world, uint64_t seed) {
   for (Host* const host : world.Members()) host->Configure("appendfsync", policy);
   if (world.Chance(75)) world.Spawn([&world] { CountUp(world); });
   world.SleepUpTo(2000);
-  constexpr void (*kFaults[])(World&, Host&) = {
-      HangPrimaryDisk, SlowAllDisks,         HangPrimaryDisk,
-      HangReplicaDisk, FailPrimaryWrites,    HangMostVoterDisks,
-      HangAllSyncs,    HangVoterDiskForLong, HangPrimaryAmongSlowDisks};
-  kFaults[seed % std::size(kFaults)](world, *world.PrimaryOf(kCounterKey));
+  fault(world, *world.PrimaryOf(kCounterKey));
   world.Trace("the disks work again");
   for (Host* const host : world.Members()) {
     host->disk.stalled = 0;

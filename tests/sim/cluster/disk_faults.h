@@ -14,7 +14,8 @@ void HangDisk(World& world, Host& host);
 ///   - a primary's disk hangs or is full: a replica serves within 10 s, and all nodes name the
 ///   disk;
 ///   - a replica's disk hangs: it does not get the role, even on request;
-///   - all disks are slow, or those of most voters hang: no primary changes.
+///   - all disks are slow, or those of most voters hang: no primary changes;
+///   - all disks are full: sessions can be read, ended and blocked, also after a failover.
 /// Afterwards the cluster must become whole, and have every write that it has acknowledged.
 [[nodiscard]] ClusterSimulation SimulateDiskFault(uint64_t seed, bool trace = false);
 

@@ -327,6 +327,7 @@ TEST_P(DiskPlantedTest, IsFound) {
 
 INSTANTIATE_TEST_SUITE_P(Disks, DiskPlantedTest,
                          testing::Values(std::pair(Bug::kIgnoresHungDisk, "IgnoresHungDisk"),
+                                         std::pair(Bug::kLeadsOnlyWithSpace, "LeadsOnlyWithSpace"),
                                          std::pair(Bug::kFlapsOnSlowDisks, "FlapsOnSlowDisks")),
                          kName);
 

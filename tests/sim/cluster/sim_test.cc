@@ -172,7 +172,7 @@ TEST(ClusterSimTest, ThePauseOfABackupEndsWithoutItsCoordinator) {
 TEST(ClusterSimTest, ARoleLeavesAFaultyDiskOnlyForABetterOne) {
   const std::optional<uint64_t> one = OneSeed();
   const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
-  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(36)); ++seed)
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(44)); ++seed)
     EXPECT_EQ(SimulateDiskFault(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
 }
 

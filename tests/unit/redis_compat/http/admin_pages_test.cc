@@ -96,6 +96,8 @@ TEST_F(AdminPagesTest, AHungOrFullDiskIsNamed) {
   ExpectNotReady("the disk is hung");
   EXPECT_EQ(ValueOf(Metrics(), "disk_hung"), "1");
   h.server.persisted.disk_state = DiskState::kFull;
+  EXPECT_EQ(Get("/readyz").status, 200) << "a primary still serves reads and logouts";
+  h.shard.BeginFollowing();
   ExpectNotReady("the disk is full");
   EXPECT_EQ(ValueOf(Metrics(), "disk_full"), "1");
 }

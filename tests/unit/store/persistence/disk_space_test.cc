@@ -123,14 +123,14 @@ TEST_F(DiskSpaceTest, FirstSnapshotOfANewLogIsRetriedWithoutBackoff) {
   node.options.log_reserve_bytes = kMb;
   ASSERT_TRUE(node.Start());
   Overwrite(64);
-  disk.capacity_bytes = disk.UsedBytes() + kMb + kMb / 2;
+  disk.capacity_bytes = disk.UsedBytes() + 2 * kMb;
   node.options.log = true;
   node.persistence->SetOptions(node.options);
   node.Pass(45'000);
   ASSERT_FALSE(status().last_save_good);
   const uint64_t write = node.Put("a");
   ASSERT_LT(node.shard->Reached(AckLevel::kDisk), write);
-  disk.capacity_bytes += 3 * kMb;
+  disk.capacity_bytes += 4 * kMb - kMb / 8;
   node.Pass(6000);
   EXPECT_GE(node.shard->Reached(AckLevel::kDisk), write);
 }
