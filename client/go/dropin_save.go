@@ -125,7 +125,11 @@ func (d *DropIn[K]) changesUser(save *pendingSave) bool {
 func (r *dropInRequest[K]) merge(ctx context.Context, save *pendingSave) error {
 	save.user = save.base.user
 	meta := loginMeta{actingAs: save.base.actingAs}.changesTo(loginMeta{actingAs: save.actingAs})
-	return r.sendSave(ctx, save, metaOption(meta), optional{"SEEN", max(save.base.version, 1)})
+	err := r.sendSave(ctx, save, metaOption(meta), optional{"SEEN", max(save.base.version, 1)})
+	if isDiskFull(err) && len(save.changes) == 0 {
+		return nil // The save would only have extended the session.
+	}
+	return err
 }
 
 // logIn gives an anonymous session its user, and merges the changed fields.
@@ -163,7 +167,10 @@ func (r *dropInRequest[K]) endLogin(ctx context.Context, save *pendingSave) erro
 	// A server before 0.7.0 keeps this meta. As part of a login, the empty value would make the audit
 	// log say that the new user has left an impersonation.
 	save.changes = nil
-	return r.sendSave(ctx, save, metaOption([]any{actingAsMeta, ""}))
+	if err := r.sendSave(ctx, save, metaOption([]any{actingAsMeta, ""})); !isDiskFull(err) {
+		return err
+	}
+	return nil
 }
 
 // metaChangesOf returns the meta for a save that changes the user under the same id. It empties the

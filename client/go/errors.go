@@ -52,6 +52,10 @@ func hasCode(err error, codes ...string) bool {
 	return ok && slices.Contains(codes, reply.code)
 }
 
+// isDiskFull reports whether the server has refused a write because its disk is full. It still
+// accepts logouts.
+func isDiskFull(err error) bool { return hasCode(err, "MISCONF") }
+
 // isRefusal reports whether the server has answered that a command had no effect, and would give
 // the same answer again.
 func isRefusal(err error) bool {

@@ -53,6 +53,12 @@ func (s *Store) deleteOldKey(ctx context.Context, id string) error {
 		return nil
 	}
 	_, err := s.call(ctx, "DEL", s.oldKey(id))
+	if isDiskFull(err) {
+		// A full disk refuses this even if there is no such key, which must not prevent a logout.
+		if data, readErr := s.call(ctx, "GET", s.oldKey(id)); data == nil {
+			return readErr
+		}
+	}
 	return err
 }
 

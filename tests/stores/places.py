@@ -2,6 +2,8 @@
 
 import contextlib
 import itertools
+import os
+import resource
 import signal
 import time
 import typing
@@ -15,6 +17,7 @@ from resp import ReplyError
 # The server takes a request to be younger by the time that its command was under way. So a login
 # is refused if it began that many seconds before a revocation. A busy machine needs the later ones.
 HEAD_STARTS = (0.01, 0.2, 3)
+FILE_BYTES_MAX = 12_000_000  # more than a new log reserves
 
 
 class Place(contextlib.ExitStack):
@@ -44,6 +47,36 @@ class Place(contextlib.ExitStack):
         finally:
             self.configure("maxmemory-keys", 0)
             self.call("DEL", "backlog")
+
+    @contextlib.contextmanager
+    def with_full_memory(self) -> Iterator[None]:
+        self.configure("maxmemory", 1)
+        try:
+            yield
+        finally:
+            self.configure("maxmemory", 0)
+
+    @contextlib.contextmanager
+    def with_full_disk(self) -> Iterator[None]:
+        """Meanwhile the log has reached a limit on the size of files. This works once a server."""
+        pid = self.server.process.pid
+        limits = resource.prlimit(pid, resource.RLIMIT_FSIZE)
+        resource.prlimit(pid, resource.RLIMIT_FSIZE, (FILE_BYTES_MAX, limits[1]))
+        try:
+            for size in (200_000, 5000, 200, 1):
+                assert not all(self._takes_write(size) for _ in range(1000)), "the disk has room"
+            yield
+        finally:
+            resource.prlimit(pid, resource.RLIMIT_FSIZE, limits)
+        wait_for(lambda: self._takes_write(1))
+
+    def _takes_write(self, size: int) -> bool:
+        try:
+            return bool(self.call("SET", "filler", os.urandom(size)))
+        except ReplyError as error:
+            if not str(error).startswith("MISCONF"):
+                raise
+            return False
 
     def new_user(self, near: bool = False) -> str:
         """A name that was not used yet. `near`: in the shard of the application's node."""

@@ -22,7 +22,8 @@ import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
 from contract import (  # noqa: E402
-    bearer, browsers, declarations, history, impersonation, logins, pairs, passive, phones, updates)
+    bearer, browsers, declarations, full_disk, history, impersonation, logins, pairs, passive,
+    phones, updates)
 from walks import suite  # noqa: E402
 
 PAGE = servers.ROOT / "docs" / "clients.md"
@@ -80,7 +81,8 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
         stores["DropIn"] = {"kind": "drop-in", "client": about["drop-in"]["faults"][0]}
     for prefix, store in stores.items():
         for base in (pairs.Pairs, logins.Logins, browsers.Browsers, updates.Updates, phones.Phones,
-                     impersonation.Impersonation, passive.Passive, history.History):
+                     impersonation.Impersonation, passive.Passive, history.History,
+                     full_disk.FullDisk):
             found[prefix + base.__name__] = base, ours | store
     if about.get("bearer"):
         for base in (bearer.Bearer, *[bearer.BearerBrowsers, bearer.BearerPairs] * matrix.IS_FULL):
@@ -90,6 +92,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
         left_out = [suite.Walks.test_walks_with_a_worker_of_the_last_release.__name__] * (
             "hosted" in about and not matrix.IS_FULL)
         found["Walks"] = suite.Walks, ours | dict.fromkeys(left_out)
+        found["FullDiskSite"] = full_disk.FullDiskSite, ours | {"kind": "managed"}
     if folder.name == "recipe":
         found["Declarations"] = declarations.Declarations, {}
     if is_managed and (folder / "api.py").exists():

@@ -44,6 +44,9 @@ const unless = (...codes) => (error) => {
   return undefined;
 };
 
+/** The error code of a write that the server refuses because its disk is full. */
+const DISK_FULL = 'MISCONF';
+
 /** @param {{cause?: unknown}} [options] */
 const noSession = (options) => new CloakroomError('NOSESSION the session has ended', options);
 
@@ -131,5 +134,6 @@ async function* pages(page) {
 }
 
 module.exports = {
-  CloakroomError, counted, hasCode, noSession, option, pages, record, sender, text, unless,
+  CloakroomError, DISK_FULL, counted, hasCode, noSession, option, pages, record, sender, text,
+  unless,
 };

@@ -7,6 +7,9 @@ namespace Cloakroom;
 /** Thrown when the server rejects a command or does not reply. */
 final class StoreException extends \RuntimeException
 {
+    /** @internal The reason of a write that the server refuses because its disk is full. It still accepts logouts. */
+    public const DISK_FULL = 'MISCONF';
+
     /**
      * The first word of the server's error, such as `SESSLIMIT` or `BLOCKED`. It is `NOCOOKIE` if a change needs a
      * cookie that cannot be sent, and empty if the connection has failed.
@@ -48,7 +51,7 @@ final class StoreException extends \RuntimeException
     /** @internal Whether a limit has refused the command, which may therefore succeed later. */
     public function isOverLimit(): bool
     {
-        return $this->is('SESSLIMIT', 'QUOTA', 'OOM');
+        return $this->is('SESSLIMIT', 'QUOTA', 'OOM', self::DISK_FULL);
     }
 
     /** @internal Returns the option that the server does not know, or an empty string for any other error. */

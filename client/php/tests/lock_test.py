@@ -94,6 +94,14 @@ class Locks(Fpm):
         self.page("session_start(); session_destroy();")
         self.assertIsNone(self.place.call("SESSION.LOAD", "shop", ID))
 
+    def test_lock_does_not_prevent_a_logout_when_the_disk_is_full(self):
+        self.serve(LOCKING, "redis.session.lock_expire=900")
+        self.page("session_start(); $_SESSION['uid'] = 7;")
+        with self.place.with_full_disk():
+            self.page("session_start();")
+            self.page("session_start(); session_destroy();")
+        self.assertIsNone(self.place.call("SESSION.LOAD", "shop", ID))
+
     def test_lock_is_taken_while_keys_are_at_their_limit(self):
         self.serve(LOCKING, "redis.session.lock_expire=900")
         with self.place.with_full_keys(), self.slow(ADD):

@@ -17,14 +17,14 @@ from datetime import datetime
 from ._codec import Data
 from ._compat.detection import SINCE_0_4
 from ._context import Context
-from ._errors import NoSession, Replaced, VersionConflict, invariant
-from ._format import REPLACED, digest
+from ._errors import NoSession, Replaced, VersionConflict, invariant, is_disk_full
+from ._format import EXPIRES, REPLACED, digest
 from ._impersonation import Impersonation
 from ._lifetimes import LONGEST_S, Lifetime, limits
 from ._migration import TakeOver
 from ._reader import Reader
 from ._record import Record
-from ._redis_py import CLIENT_ERRORS
+from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES
 from ._request_cookie import CookieUse
 from ._socket_access import SocketAccess
 from ._state import ANONYMOUS, ENDED, LOGGED_IN, SUPERSEDED, Snapshot
@@ -95,7 +95,12 @@ class RequestSession(Reader, Impersonation):
             return
         if kind is SaveKind.MERGE:
             mutated_keys = self._mutated_keys(new, is_unassigned) if is_unassigned else ()
-            yield from self._merge(new, mutated_keys)
+            try:
+                yield from self._merge(new, mutated_keys)
+            except ERROR_REPLIES as error:
+                if not is_disk_full(error) or not self._only_extends(new):
+                    raise
+                yield from self._detect_renewal()  # The caller may send the cookie again.
         elif kind is SaveKind.CREATE:
             yield from self._start_anonymous_session(new)
         elif kind is SaveKind.LOGIN:
@@ -115,6 +120,9 @@ class RequestSession(Reader, Impersonation):
         if force or new.fields != self._saved.fields:
             return SaveKind.MERGE
         return SaveKind.UNCHANGED
+
+    def _only_extends(self, new: Snapshot) -> bool:
+        return new.fields | {EXPIRES: b""} == self._saved.fields | {EXPIRES: b""}
 
     def _mutated_keys(self, new: Snapshot, is_unassigned: Callable[[str], bool]) -> list[str]:
         old = self._saved.fields

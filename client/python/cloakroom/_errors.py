@@ -31,6 +31,11 @@ def invariant(condition: bool, message: str) -> None:
         log().error("cloakroom-session has a bug. This should hold, but does not: %s", message)
 
 
+def is_disk_full(error: BaseException) -> bool:
+    """Whether the server has refused a write because its disk is full. Logouts still work."""
+    return str(error).startswith("MISCONF")
+
+
 def warn_of_dropped_save() -> None:
     log().warning("A session has ended during its request, whose changes are dropped")
 

@@ -21,7 +21,7 @@ from ._bearer import NO_ID, FindHeader
 from ._codec import Fields
 from ._context import Context
 from ._device_state import DeviceState
-from ._errors import CookieNotSendable, Replaced, invariant
+from ._errors import CookieNotSendable, Replaced, invariant, is_disk_full
 from ._format import NEWEST, RENEWAL_FIELDS, is_superseded, tag
 from ._migration import TakeOver
 from ._record import Record
@@ -268,5 +268,12 @@ class Issuer(Record, DeviceState):
 
     def _delete_from_old_store(self, token: str) -> None:
         """Keeps `take_over` from migrating the token's session again."""
-        if self._take_over:
+        if not self._take_over:
+            return
+        try:
             self._take_over.old.delete(token)
+        except Exception as error:  # django-redis wraps the client's error in one of its own.
+            # A full disk refuses this even if there is no such key, which must not stop a logout.
+            is_refused = is_disk_full(error.__cause__ or error)
+            if not is_refused or self._take_over.old.read(token) is not None:
+                raise

@@ -13,13 +13,13 @@ from ._codec import Data, fingerprints
 from ._compat.detection import SINCE_0_7
 from ._compat.workers import was_saved_without_expiry
 from ._device_state import NO_DEVICE
-from ._errors import NoSession, Replaced, VersionConflict, WrongDevice, warn
+from ._errors import NoSession, Replaced, VersionConflict, WrongDevice, is_disk_full, warn
 from ._format import NEWEST, REPLACED, is_superseded
 from ._issuer import Issuer
 from ._lifetimes import Lifetime, end_of, time_left, timeout
 from ._migration import Migration
 from ._presented import presented_tokens
-from ._redis_py import CLIENT_ERRORS
+from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES
 from ._replies import ACTING_AS, USER_LABEL, VALID_UNTIL, Stored, named, text
 from ._request_cookie import CookieUse
 from ._socket_access import SocketAccess
@@ -212,9 +212,13 @@ class Reader(Issuer):
 
     def _expire(self, token: str, version: int) -> Plan[None]:
         """Ends an expired session on the server too, unless another request has just saved it."""
-        with contextlib.suppress(NoSession, VersionConflict):
-            yield from (self.socket_access or self.store).on(
-                "SET", token, "IFVER", version, "ABS", 1)
+        try:
+            with contextlib.suppress(NoSession, VersionConflict):
+                yield from (self.socket_access or self.store).on(
+                    "SET", token, "IFVER", version, "ABS", 1)
+        except ERROR_REPLIES as error:
+            if not is_disk_full(error):
+                raise
 
     def _record_opened(self, cookie: str, token: str) -> None:
         if self.socket_access:

@@ -3,7 +3,6 @@ the browser may have replaced since. So its commands must not count as reuse of 
 
 from typing import Any
 
-from ._compat.detection import SINCE_0_4
 from ._errors import NoSession, Replaced
 from ._replies import Stored, named, stored, text
 from ._send import send
@@ -79,10 +78,8 @@ class SocketAccess:
         """Ends the session by its handle, which requires the user id. Raises NoSession if the user
         is unknown but the session may still exist."""
         if self.user:
-            revoke: list[Arg] = ["SESSION.REVOKE", self._store.namespace, self.user,
-                                 "HANDLE", 1, self.handle]
-            yield from self._store.server.run(SINCE_0_4, send(*revoke, "NOSYNC"),
-                                              fallback=send(*revoke))
+            yield from send("SESSION.REVOKE", self._store.namespace, self.user,
+                            "HANDLE", 1, self.handle)
             return
         may_live_on = yield from self.may_live_on()
         if may_live_on:

@@ -20,6 +20,7 @@ function storeOf(client) {
   const label = STORE_LABEL && ((data, req) => `${req.user}@Example.org`);
   const options = { client, namespace: STORE_NAMESPACE, takeOver, impersonator: 'employee', label };
   if (STORE_KIND === 'drop-in') {
+    if (process.env.STORE_NO_USER) return new DropInStore({ client, namespace: STORE_NAMESPACE });
     const user = (data) => data.passport?.user;
     return new DropInStore({ ...options, user });
   }

@@ -247,8 +247,8 @@ class Session:
     def extend_cookie(self) -> None:
         is_due = time.time() - self.sent_at > 60 and not self.is_passive
         if self.token and not self.cookie and is_due:
-            self.write("SESSION.SET", *pairs("FIELDS", cookie_note(self.max_age)))
             with contextlib.suppress(ReplyError):
+                self.write("SESSION.SET", *pairs("FIELDS", cookie_note(self.max_age)))
                 if self.get(self.token, "NOREUSE", "NODATA"):
                     self.cookie = f"{self.token}; Max-Age={self.max_age}"
 

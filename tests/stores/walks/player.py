@@ -103,7 +103,6 @@ class Player:
         self.held: dict[Request, Exchange] = {}
         self.history: History = []
         self.username = f"user{next(self.numbers)}"
-        server.call("TEST.RESET")
         self.user = self.administer("signup")["user"]
 
     def play(self, walk: Walk) -> History:

@@ -84,6 +84,7 @@ class Walks(unittest.TestCase):
 
     def play(self, workers: list[App], walk: Walk, head_start: float = 0) -> History:
         stages = self.workers[workers[0].mode] if self.has_keys else {}
+        self.server.call("TEST.RESET")
         player = Player(workers, stages, self.usual, self.server, self.clock, head_start)
         return player.play(steps.for_site(walk, self.remembers))
 

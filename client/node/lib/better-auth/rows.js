@@ -8,7 +8,7 @@
 const { realNow } = require('../clock');
 const { LABEL } = require('../core/meta');
 const { newId } = require('../ids');
-const { CloakroomError, counted, hasCode, pages, record, text } = require('../link');
+const { CloakroomError, DISK_FULL, counted, hasCode, pages, record, text } = require('../link');
 const { currentCall } = require('./calls');
 const { LINK, linkIn } = require('./impersonation');
 
@@ -36,6 +36,10 @@ const SCOPE = Symbol('scope');
 const IMPERSONATOR_TOKEN = Symbol("impersonator's token");
 /** The property of a stored row that holds its link: see impersonation.js. */
 const IMPERSONATOR = Symbol('impersonator');
+
+/** @param {Row} changes */
+const isExtension = (changes) => !hasExpired(changes)
+  && Object.keys(changes).every((name) => name === 'expiresAt' || name === 'updatedAt');
 
 /** @param {string} user @param {string} handle */
 const referenceTo = (user, handle) => `ref~${handle}${Buffer.from(user).toString('base64url')}`;
@@ -161,7 +165,8 @@ class Rows {
       await this.#sessions.onToken('SET', token, ...values, ...end);
     } catch (error) {
       if (hasCode(error, 'NOSESSION', 'VERCONFLICT')) return undefined;
-      throw error;
+      // Better Auth extends a session before it serves a request, even one that ends logins.
+      if (!hasCode(error, DISK_FULL) || !isExtension(changes)) throw error;
     }
     const row = await this.withToken(token);
     if (row || !hasExpired(changes)) return row;

@@ -16,7 +16,7 @@ const ROUNDING_MS = 2;
 /** Remembers which options the server of one store has refused. */
 class ServerFeatures {
   /** The options of server 0.4.0, which let a caller use an id that may have been replaced. */
-  oldIds = new Feature('JOINED', 'NOREUSE', 'FOLLOW', 'EXCEPTHANDLE', 'NOSYNC');
+  oldIds = new Feature('JOINED', 'NOREUSE', 'FOLLOW', 'EXCEPTHANDLE');
   /** The option of server 0.5.0 that tells how long ago a login's request began. */
   authAge = new Feature('AUTHAGE');
   /** The options of server 0.6.0 for writes that overlap, including the NOREUSE of ROTATE. */

@@ -3,6 +3,7 @@
 const { hasCode } = require('../link');
 const { saveWithoutUser } = require('./changes');
 const { encode } = require('./fields');
+const { Reason } = require('./reasons');
 
 /** @import { Session } from './session' */
 
@@ -85,8 +86,8 @@ async function end(session) {
   const wasLive = await sessions.destroyOwn(id);
   if (wasLive) return true;
   // A socket may have outlasted more renewals than the server can follow.
-  if (session.hasSocketAccess && user && handle) return sessions.logOutHandle(user, handle);
-  return false;
+  if (!session.hasSocketAccess || !user || !handle) return false;
+  return sessions.endDevice(user, handle, Reason.SOCKET);
 }
 
 module.exports = { discard, end, logOutDevice, removeUser };

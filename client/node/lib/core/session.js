@@ -6,7 +6,7 @@ const { monotonicNow } = require('../clock');
 const { CORE_METHODS, addOlderNames } = require('../compat/older-names');
 const { eitherId, newId, placeholderId } = require('../ids');
 const { invariant } = require('../invariant');
-const { noSession } = require('../link');
+const { DISK_FULL, noSession, unless } = require('../link');
 const { saveChanges } = require('./changes');
 const { ConcurrentChanges } = require('./concurrent-changes');
 const { increment } = require('./counter');
@@ -393,7 +393,7 @@ class Session {
 
   /** Restarts the session's idle timeout. @param {Data} data determines the new timeout */
   async touch(data = this.data) {
-    await this.send('TOUCH', idleOption(this.sessions, data));
+    await this.send('TOUCH', idleOption(this.sessions, data)).catch(unless(DISK_FULL));
   }
 
   /** Lists the user's sessions, and marks the request's own session as `current`. */

@@ -2,7 +2,7 @@
 'use strict';
 const { explainUnavailable, olderReadOptions, revokeExceptId } = require('../compat/older-servers');
 const { idsOf, tokenOf } = require('../ids');
-const { hasCode, option, pages, record, unless } = require('../link');
+const { DISK_FULL, hasCode, option, pages, record, unless } = require('../link');
 const { Commands } = require('./commands');
 const { hasTag, parseFull, parseJoined, viewOf } = require('./fields');
 const { ACTING_AS } = require('./meta');
@@ -237,7 +237,7 @@ class Sessions extends Commands {
 
   /** Restarts a session's idle timeout. @param {string} id @param {Data} data sets that timeout */
   async touch(id, data) {
-    await this.onToken('TOUCH', id, ...idleOption(this, data));
+    await this.onToken('TOUCH', id, ...idleOption(this, data)).catch(unless(DISK_FULL));
   }
 
   /**
@@ -309,16 +309,6 @@ class Sessions extends Commands {
   async endDevice(user, handle, reason = Reason.DEVICE) {
     if (user === '') return false;
     const count = await this.revoke(user, reason, 'HANDLE', 1, handle);
-    return Number(count) > 0;
-  }
-
-  /**
-   * Ends a session by its handle. Unlike `endDevice`, this method does not wait for fsync.
-   * @param {string} user @param {string} handle
-   */
-  async logOutHandle(user, handle) {
-    const count = await this.features.oldIds.optional(['NOSYNC'], (noSync) => (
-      this.revoke(user, Reason.SOCKET, 'HANDLE', 1, handle, ...noSync)));
     return Number(count) > 0;
   }
 

@@ -246,7 +246,8 @@ async function loginOptions(save) {
   // With RESTART, the strict-login policy also accepts a login on a session that this request has
   // created. That is safe because no browser has seen its id.
   if (write.restarts || base.isNew) options.push('RESTART');
-  if (request.records.hasUser) options.push(...userOption(user));
+  // Without the option `user`, a restart may be a logout too. Only LOGOUT works on a full disk.
+  if (request.records.hasUser || (write.restarts && !base.user)) options.push(...userOption(user));
   return [...options, ...metaOption(user ? write.meta() : {}, await metaOfLogin(save))];
 }
 

@@ -15,8 +15,9 @@ const { RESERVED_KEYS, defaultMeta, withExpiry } = require('../express/data');
 const {
   hasStayedPassive, isMarked, markPassive, rememberExpiry, seemsPassive, unmark,
 } = require('../express/passive');
-const { record, text } = require('../link');
+const { DISK_FULL, hasCode, record, text, unless } = require('../link');
 const { warnIfOld } = require('../versions');
+const { settleOnFullDisk } = require('./full-disk');
 const { keepAlive } = require('./keep-alive');
 const { checkOptions } = require('./options');
 const { watchPassport } = require('./owner');
@@ -160,7 +161,7 @@ class DropInStore extends Store {
       const isQuiet = idle === read.idle && monotonicNow() < Number(read.quietUntil);
       if (!read.handle || isQuiet) return null;
       read.idle = undefined;
-      await this.#records.save(id, idle, ['IFHANDLE', read.handle]);
+      await this.#records.save(id, idle, ['IFHANDLE', read.handle]).catch(unless(DISK_FULL));
       return null;
     };
     return answer(touching(), callback);
@@ -428,7 +429,11 @@ class DropInStore extends Store {
     const write = { session, fields, idle, meta, findLabel, isOwn, isCopy, restarts: false };
     if (source && source.id !== id) request.rememberSource(source);
     return this.#inTurn(id, async () => {
-      const saved = await send(request, request.baseOf(id, source), write);
+      const read = request.baseOf(id, source);
+      const saved = await send(request, read, write).catch((error) => {
+        if (!hasCode(error, DISK_FULL)) throw error;
+        return settleOnFullDisk(request, read, write, error);
+      });
       if (saved && req) this.#tracker.setSource(session, request.remember(saved));
       return null;
     });

@@ -3,7 +3,7 @@
 const { createHash } = require('node:crypto');
 const { isIoredis } = require('../clients');
 const { isOwnId } = require('../ids');
-const { hasCode, sender } = require('../link');
+const { DISK_FULL, hasCode, sender } = require('../link');
 
 /** @import * as api from '../../index' */
 
@@ -147,7 +147,12 @@ class OldKeys {
 
   /** @param {string} id */
   async delete(id) {
-    if (!isOwnId(id)) await this.#call('del', this.#prefix + id);
+    if (isOwnId(id)) return;
+    const key = this.#prefix + id;
+    await this.#call('del', key).catch(async (error) => {
+      // A full disk refuses this even if there is no such key, which must not prevent a logout.
+      if (!hasCode(error, DISK_FULL) || await this.#call('get', key) !== null) throw error;
+    });
   }
 }
 

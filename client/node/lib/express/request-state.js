@@ -6,7 +6,7 @@ const { extendIfDue, extendIfSlow } = require('../core/extension');
 const { NOBODY, shownUserOf } = require('../core/impersonator');
 const { enterScope, scopeOf } = require('../core/scope');
 const { isBackgroundRequest, isEventStream, noCookie } = require('../headers');
-const { hasCode } = require('../link');
+const { DISK_FULL, hasCode } = require('../link');
 const { hasChanges, isEmpty, snapshot } = require('./data');
 const { Ids } = require('./ids');
 const { hasStayedPassive, isMarked, rememberExpiry, seemsPassive, unmark } = require('./passive');
@@ -346,6 +346,8 @@ class RequestState {
         if (!isInTime) await this.core.logOut();
         else if (this.core.id) await renewAsStored(this.core);
       } catch (error) {
+        // Passport's logout has ended the login by now, and only the anonymous id is left as it is.
+        if (this.#hasLoggedOut && !this.core.user && hasCode(error, DISK_FULL)) return;
         this.#rollBack();
         throw error;
       }

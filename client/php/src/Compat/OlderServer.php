@@ -92,10 +92,4 @@ final class OlderServer
     {
         return $error->unknownOption() === 'EXCEPTHANDLE';
     }
-
-    /** Servers before 0.4.0 lack the option NOSYNC of SESSION.REVOKE. */
-    public static function lacksNoSync(StoreException $error): bool
-    {
-        return $error->unknownOption() === 'NOSYNC';
-    }
 }

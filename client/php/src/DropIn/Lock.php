@@ -35,8 +35,8 @@ final class Lock
         try {
             $this->waitForLock();
         } catch (StoreException $e) {
-            // Continue without the lock, because a logout must work even when the server's memory is full.
-            $e->throwUnless('NOPERM', 'OOM');
+            // Continue without the lock, because a logout must work even when the server's memory or disk is full.
+            $e->throwUnless('NOPERM', 'OOM', StoreException::DISK_FULL);
             $rights = ". The account needs +set +delifeq ~cloakroom:lock:{$this->records->namespace}:*";
             $reason = rtrim($e->getMessage(), '.') . ($e->is('NOPERM') ? $rights : '');
             error_log("Cloakroom: redis.session.locking_enabled is ignored: $reason");
@@ -116,7 +116,7 @@ final class Lock
         try {
             return $this->tryToTake() !== $this->owner;
         } catch (StoreException $e) {
-            $e->throwUnless('OOM');
+            $e->throwUnless('OOM', StoreException::DISK_FULL);
             return false;
         }
     }

@@ -75,6 +75,20 @@ final class Records
     }
 
     /**
+     * Restarts a session's idle timeout. On a full disk, it leaves the session as it is.
+     *
+     * @param list<string> $condition
+     */
+    public function extend(#[\SensitiveParameter] string $id, array $condition, ?int $idle = null): void
+    {
+        try {
+            $this->save($id, $condition, $idle);
+        } catch (StoreException $e) {
+            $e->throwUnless(StoreException::DISK_FULL);
+        }
+    }
+
+    /**
      * Saves a session and assigns it to `$user`, with the target's metadata. Otherwise this is like save().
      *
      * @param list<string|int> $options
@@ -99,7 +113,7 @@ final class Records
         $end = microtime(true) - (hrtime(true) - $read->time) / 1e9 + $read->ttlMs / 1000;
         $seconds = (int) $end - time();
         if ($seconds > 0) {
-            $this->save($read->id, ['IFHANDLE', $read->handle], $seconds);
+            $this->extend($read->id, ['IFHANDLE', $read->handle], $seconds);
             return;
         }
         $this->destroy($read->id);

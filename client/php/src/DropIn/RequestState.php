@@ -165,7 +165,7 @@ final class RequestState
     {
         $read = $this->reads[$id];
         $idle = max($read->idle, Records::lifetime());
-        $this->records->save($id, ['IFHANDLE', $read->handle], $idle);
+        $this->records->extend($id, ['IFHANDLE', $read->handle], $idle);
         $read->idle = $idle;
         // The server tracks expiry with a granularity of at most 5% of the idle timeout.
         $read->quietMs = min(5000, $idle * 50);
@@ -175,7 +175,7 @@ final class RequestState
     {
         $read = $this->reads[$id] ?? $this->records->load($id);
         if ($read->needsTouch(Records::lifetime())) {
-            $this->records->save($id, $read->handle === null ? ['XX'] : ['IFHANDLE', $read->handle]);
+            $this->records->extend($id, $read->handle === null ? ['XX'] : ['IFHANDLE', $read->handle]);
         }
     }
 

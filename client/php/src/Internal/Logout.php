@@ -27,7 +27,7 @@ final class Logout
         }
         if ($session->isUnsavedLogin()) {
             // There was no room for the login's data, so there is none for an anonymous session either.
-            $session->site->destroy($session->id, isOwn: true);
+            $this->destroy($session->id);
             $session->user = '';
             return;
         }
@@ -59,10 +59,21 @@ final class Logout
             $session->reset();
             return;
         }
-        $hadSession = $session->site->destroy($id, isOwn: true);
+        $hadSession = $this->destroy($id);
         $this->explainLogout($id);
         // If nothing has ended, another request may have logged in, and its cookie must stay.
         $session->reset(cookieWasReplaced: !$hadSession);
+    }
+
+    /** Ends the request's session, and returns whether there was one. */
+    private function destroy(#[\SensitiveParameter] string $id): bool
+    {
+        $session = $this->session;
+        if ($session->unresumedSecret === null) {
+            return $session->site->destroy($id, isOwn: true);
+        }
+        (new Remembered($session))->forget($session->unresumedSecret);
+        return true;
     }
 
     /** Saves the changes and removes the user, in one command. Returns false if the session has ended. */

@@ -112,7 +112,14 @@ final class OldKeys
 
     public function delete(string $id): void
     {
-        $this->connection->call(['DEL', $this->takeover->prefix . $id]);
+        try {
+            $this->connection->call(['DEL', $this->takeover->prefix . $id]);
+        } catch (StoreException $e) {
+            // A full disk refuses this even if there is no such key, which must not prevent a logout.
+            if (!$e->is(StoreException::DISK_FULL) || $this->exists($id)) {
+                throw $e;
+            }
+        }
     }
 
     private function hasMoved(string $id): bool

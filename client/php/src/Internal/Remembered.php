@@ -92,6 +92,10 @@ final class Remembered
     /** Ends the session's secret, unless another request has renewed or ended the session. This needs no room. */
     public function endSecret(): void
     {
+        if ($this->session->unresumedSecret !== null) {
+            $this->call(['SESSION.FORGET', $this->site->namespace, $this->session->unresumedSecret, 'KEEP']);
+            return;
+        }
         try {
             $this->issue(0);
         } catch (StoreException $e) {
@@ -157,7 +161,12 @@ final class Remembered
      */
     public function resumeDevice(#[\SensitiveParameter] string $secret, string $user, array $data): bool
     {
-        $device = $this->resumed($secret, $user);
+        try {
+            $device = $this->resumed($secret, $user);
+        } catch (StoreException $e) {
+            $e->throwUnless(StoreException::DISK_FULL);
+            return $this->switchWithoutResuming($secret, $user, $e);
+        }
         if ($device === null) {
             return false;
         }
@@ -350,6 +359,24 @@ final class Remembered
         $this->session->resumedId = $device->id;
         $this->session->state = State::Ended;
         $this->session->wasLoginOverLimit = true;
+    }
+
+    /** Like switchWithoutSaving(), for a device that has got no id. Returns false if the secret has ended. */
+    private function switchWithoutResuming(
+        #[\SensitiveParameter] string $secret,
+        string $user,
+        StoreException $error,
+    ): bool {
+        $found = $this->find($secret);
+        if ($found === null) {
+            return false;
+        }
+        $device = new Session($this->site);
+        $device->user = $user;
+        $device->handle = $found['handle'];
+        $this->switchWithoutSaving($device, $error);
+        $this->session->unresumedSecret = $secret;
+        return true;
     }
 
     private function switchTo(Session $device): void

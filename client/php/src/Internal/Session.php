@@ -48,6 +48,8 @@ final class Session
     public ?string $resumedId = null;
     /** Whether a limit has refused an automatic login. The visitor's page must then not fail at a limit either. */
     public bool $wasLoginOverLimit = false;
+    /** The secret of the device that has logged in for this request alone, if a full disk has left it without an id. */
+    public ?string $unresumedSecret = null;
     /** Whether the request has ended the user's other devices. It must then not fail at a limit. */
     public bool $hasEndedOthers = false;
     /** The number of concurrent writes detected so far. Any of them may have renewed the session id. */
@@ -364,7 +366,9 @@ final class Session
             }
             return $isLater;
         } catch (StoreException $e) {
-            $this->markEndedBy($e);
+            if (!$e->is(StoreException::DISK_FULL)) {
+                $this->markEndedBy($e);
+            }
             return false;
         }
     }
@@ -399,7 +403,7 @@ final class Session
         };
     }
 
-    /** Whether the request has resumed a device, but found no room for its data. The server knows `$id`. */
+    /** Whether the request has resumed a device, but found no room for its data, or even for its id. */
     public function isUnsavedLogin(): bool
     {
         return $this->wasLoginOverLimit && $this->state === State::Ended;
@@ -422,6 +426,7 @@ final class Session
     {
         $this->cookieWasReplaced = $cookieWasReplaced;
         $this->isAdmitted = false;
+        $this->unresumedSecret = null;
         $this->begin(Ids::make(), '', 0, new Record());
         $this->state = State::New;
         $this->renewal = null;

@@ -55,7 +55,7 @@ final class PreviousKeys
             $site->call('SET', $session->id, $options, optional: ['SEEN' => [$latest->version]]);
             $session->version++;
         } catch (StoreException $e) {
-            if (!$e->is('NOSESSION', 'VERCONFLICT')) {
+            if (!$e->is('NOSESSION', 'VERCONFLICT', StoreException::DISK_FULL)) {
                 throw $e;
             }
         }

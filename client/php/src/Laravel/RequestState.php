@@ -301,7 +301,7 @@ final class RequestState
             $session->commit($this->data($attributes));
         } catch (StoreException $e) {
             // The note only helps after a lost reply, so the page must not fail for it.
-            $e->throwUnless('OOM', 'QUOTA');
+            $e->throwUnless('OOM', 'QUOTA', StoreException::DISK_FULL);
         }
     }
 

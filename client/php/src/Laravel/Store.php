@@ -282,11 +282,16 @@ final class Store extends \Illuminate\Session\Store
         $state->session->isPassive = false;
         $state->impersonation?->keepRememberCookies($this->attributes);
         $recallers = $this->rememberMe->takeQueued();
+        $beforeAging = $this->attributes;
         $this->ageFlashData();
         $state->saveLogout($this->attributes);
         $session = $this->current();
         if ($session->isStored()) {
-            $state->commit($this->attributes);
+            try {
+                $state->commit($this->attributes);
+            } catch (StoreException $e) {
+                $this->settleRefusedSave($state, $beforeAging, $e);
+            }
         } elseif ($state->isWorthStoring($this->attributes)) {
             $session->admitLatePage();
             $this->unanswered()->commit($this->attributes);
@@ -405,6 +410,24 @@ final class Store extends \Illuminate\Session\Store
             }
             return false;
         }
+    }
+
+    /**
+     * Throws the error of a save, unless a full disk has refused nothing but Laravel's bookkeeping. The logout of a
+     * guard that does not own the session is such a save too, so it then ends the whole session.
+     *
+     * @param array<mixed> $attributes
+     */
+    private function settleRefusedSave(RequestState $state, array $attributes, StoreException $error): void
+    {
+        $error->throwUnless(StoreException::DISK_FULL);
+        if (!Passive::hasChanges($state, $attributes)) {
+            return;
+        }
+        if (preg_grep(Guards::KEY, array_keys(array_diff_key($state->session->data(), $attributes)))) {
+            $this->logOut($state);
+        }
+        throw $error;
     }
 
     private function logOut(RequestState $state): void

@@ -415,7 +415,13 @@ final class RequestState
             $session->admitLatePage();
         }
         if ($data || $session->isStored()) {
-            $session->commit($data);
+            try {
+                $session->commit($data);
+            } catch (StoreException $e) {
+                if (!$e->is(StoreException::DISK_FULL) || !$session->isStored() || !PassiveSave::skips($this, $data)) {
+                    throw $e;
+                }
+            }
         }
     }
 

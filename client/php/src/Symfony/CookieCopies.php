@@ -70,7 +70,7 @@ final class CookieCopies
                 (new RememberCookie($name, ''))->markSession($session);
             }
         } catch (StoreException $e) {
-            $e->throwUnless('OOM', 'QUOTA', 'NOSESSION');
+            $e->throwUnless('OOM', 'QUOTA', 'NOSESSION', StoreException::DISK_FULL);
             $this->endWithoutMarks();
             return;
         }
@@ -98,7 +98,7 @@ final class CookieCopies
                 }
             }
         } catch (StoreException $e) {
-            $e->throwUnless('OOM', 'QUOTA', 'NOSESSION');
+            $e->throwUnless('OOM', 'QUOTA', 'NOSESSION', StoreException::DISK_FULL);
         }
     }
 
@@ -112,7 +112,7 @@ final class CookieCopies
             $users->update($session->user, ['HANDLE', $this->device->handle, ...$emptyMarks]);
         } catch (StoreException $e) {
             // The account or the server lacks that command, so only the device's end stops the copies.
-            $e->throwUnless('NOPERM', 'ERR', 'OOM');
+            $e->throwUnless('NOPERM', 'ERR', 'OOM', StoreException::DISK_FULL);
             $users->revoke($session->user, ['HANDLE', 1, $this->device->handle], 'remember cookie ended');
             return;
         }

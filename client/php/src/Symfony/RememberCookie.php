@@ -4,7 +4,6 @@ declare(strict_types=1);
 
 namespace Cloakroom\Symfony;
 
-use Cloakroom\Compat\OlderServer;
 use Cloakroom\Device;
 use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\CookieScope;
@@ -195,18 +194,8 @@ final class RememberCookie
         if ($session->user !== '') {
             $others = array_diff($others, [$session->findHandle()]);
         }
-        if (!$others) {
-            return;
-        }
-        $which = ['HANDLE', count($others), ...$others];
-        try {
-            // Pass NOSYNC, because an ordinary login should not wait for fsync.
-            $site->users()->revoke($this->owner, [...$which, 'NOSYNC'], reason: '');
-        } catch (StoreException $e) {
-            if (!OlderServer::lacksNoSync($e)) {
-                throw $e;
-            }
-            $site->users()->revoke($this->owner, $which, reason: '');
+        if ($others) {
+            $site->users()->revoke($this->owner, ['HANDLE', count($others), ...$others], reason: '');
         }
     }
 

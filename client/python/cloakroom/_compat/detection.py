@@ -8,7 +8,7 @@ from .._redis_py import ERROR_REPLIES
 from .._wire import Plan, T
 
 # Each release is identified by the errors with which earlier servers refuse its options.
-SINCE_0_4 = "unknown option '(JOINED|NOREUSE|FOLLOW|EXCEPTHANDLE|NOSYNC)'"
+SINCE_0_4 = "unknown option '(JOINED|NOREUSE|FOLLOW|EXCEPTHANDLE)'"
 SINCE_0_5 = "unknown option 'AUTHAGE'|AUTHAGE needs"
 SINCE_0_6 = "unknown option '(SEEN|NOREUSE)'"
 SINCE_0_7 = "unknown option '(NOEXTEND|WITHTTL)'"

@@ -112,10 +112,9 @@ module Cloakroom
         count
       end
 
-      # Ends sessions in an ordinary login or logout, which does not wait for fsync. Returns how many.
+      # Ends sessions in an ordinary login or logout, and returns how many.
       def log_out_handles(user, handles)
-        command = ["SESSION.REVOKE", namespace, user, "HANDLE", handles.size, *handles]
-        connection.compat.with_no_sync(command) { |args| connection.insist(*args) }
+        connection.insist("SESSION.REVOKE", namespace, user, "HANDLE", handles.size, *handles)
       end
 
       # Tells the history why the store or the framework has just logged a session out. This never fails.

@@ -42,7 +42,7 @@ module Cloakroom
       REVOKED_ADVICE = "If another service or a job has reset the password during this request, " \
                        'call env["cloakroom"].begin_login after it'
       UNAVAILABLE = /\A(?:ERR (?:unknown command|this is not a Cloakroom)|NOPERM)|needs version/
-      REFUSAL = /\A(?:SESSLIMIT|BLOCKED|REVOKED|QUOTA|OOM)\b/
+      REFUSAL = /\A(?:SESSLIMIT|BLOCKED|REVOKED|QUOTA|OOM|MISCONF)\b/
       private_constant :ERRORS, :TRYAGAIN_PAUSES, :RESEND_SECONDS, :RESEND_PAUSE, :TOKEN_BYTES_MIN, :REVOKED_ADVICE,
                        :UNAVAILABLE, :REFUSAL
 
@@ -54,6 +54,9 @@ module Cloakroom
 
       # Whether +error+ says that the server works, but does not admit this login or has no space for this write.
       def self.refusal?(error) = REFUSAL.match?(error.message)
+
+      # Whether the server has refused a write because its disk is full. It still accepts logouts.
+      def self.disk_full?(error) = error.message.start_with?("MISCONF")
 
       def initialize(redis)
         @redis = redis

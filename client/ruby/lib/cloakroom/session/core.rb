@@ -157,7 +157,10 @@ module Cloakroom
         return @storage.log_out if was_reset?
 
         @storage.remove_scope(keys)
-      rescue Gone
+      rescue Redis::CommandError => e
+        # On a full disk, only the end of the whole session can log that scope out.
+        raise unless e.is_a?(Gone) || Connection.disk_full?(e)
+
         log_out
       end
 

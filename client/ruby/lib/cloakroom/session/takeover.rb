@@ -53,6 +53,9 @@ module Cloakroom
 
       def delete_old_key(token)
         keys(token).each { |key| @connection.call("DEL", key) } if ID.match?(token)
+      rescue Redis::CommandError => e
+        # A full disk refuses this even if there is no such key, which must not prevent a logout.
+        raise if !Connection.disk_full?(e) || keys(token).any? { |key| @connection.call("GET", key) }
       end
 
       private

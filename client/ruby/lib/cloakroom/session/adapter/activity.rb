@@ -46,7 +46,7 @@ module Cloakroom
         @changed = true
       end
 
-      # Whether a passive request that ends with +data+ has nothing to save but the framework's own bookkeeping.
+      # Whether a request that ends with +data+ has nothing to save but the framework's own bookkeeping.
       def bookkeeping_only?(data)
         return false if @changed || !core.untouched? || asks_for_cookie?
 

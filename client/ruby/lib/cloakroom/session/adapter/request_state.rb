@@ -273,9 +273,14 @@ module Cloakroom
         contents.reload if found.record.token
       end
 
+      # On a full disk, a request that has changed nothing goes on without its extension.
       def write_with_cookie(data)
         seconds = changes.requested_lifetime(@config.lifetime)
         @sets_cookie = core.commit(data, seconds: seconds, keep_empty: @id_was_seen)
+        true
+      rescue Redis::CommandError => e
+        raise unless Connection.disk_full?(e) && core.record.token && activity.bookkeeping_only?(data)
+
         true
       end
 

@@ -31,15 +31,6 @@ module Cloakroom
           end
         end
 
-        # Servers before 0.4.0 lack NOSYNC. Yields +args+ with that option, and again without it if it is rejected.
-        def with_no_sync(args)
-          yield [*args, "NOSYNC"]
-        rescue Redis::CommandError => e
-          raise unless e.message.include?("'NOSYNC'")
-
-          yield args
-        end
-
         # Servers before 0.4.0 lack SESSION.SAVE, and an account that was set up for them may not allow it. The
         # anonymous session is then stored with SESSION.PUT.
         def with_put_fallback(namespace, token, options)

@@ -8,6 +8,7 @@ import java.time.Instant;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Function;
+import org.springframework.dao.DataAccessException;
 import org.springframework.session.FlushMode;
 import org.springframework.session.Session;
 import org.springframework.util.Assert;
@@ -186,8 +187,16 @@ final class CloakroomSession implements Session {
 
   /** Saves if the application has set {@code flush-mode=immediate}. */
   void saveIfImmediate() {
-    if (backend.settings().flushMode() == FlushMode.IMMEDIATE && interval.getSeconds() != 0) {
+    if (backend.settings().flushMode() != FlushMode.IMMEDIATE || interval.getSeconds() == 0) {
+      return;
+    }
+    try {
       save();
+    } catch (DataAccessException error) {
+      // A logout first removes the CSRF token. If none follows, the request's last save fails.
+      if (!isOwn() || !stored.hasUser() || !Commands.isDiskFull(error)) {
+        throw error;
+      }
     }
   }
 

@@ -198,4 +198,9 @@ record Commands(RedisConnectionFactory factory, String namespace) {
       return Long.toString(millis());
     }
   }
+
+  /** Whether the server has refused a write because its disk is full. It still accepts logouts. */
+  static boolean isDiskFull(RuntimeException error) {
+    return codeOf(error).equals("MISCONF");
+  }
 }

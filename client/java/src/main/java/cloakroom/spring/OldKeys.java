@@ -186,11 +186,15 @@ record OldKeys(
     if (isOff()) {
       return;
     }
+    Map<String, byte[]> hash = Map.of();
     try {
-      Map<String, byte[]> hash = readHash(id);
+      hash = readHash(id);
       deleteKeys(id, sessionOf(id, hash));
     } catch (DataAccessException error) {
-      throw withoutId(error, id);
+      // A full disk refuses this even if there is no such key, which must not prevent a logout.
+      if (!hash.isEmpty() || !Commands.isDiskFull(error)) {
+        throw withoutId(error, id);
+      }
     }
   }
 

@@ -361,13 +361,10 @@ final class Records {
     explanations.send(() -> commands.onToken("EXPLAIN", tokenOf(id), detail));
   }
 
-  /**
-   * Ends a user's session under whichever id it has now, and returns how many sessions it has
-   * ended. Like {@link #destroy}, it does not wait for the server's disk.
-   */
+  /** Ends a user's session under whichever id it has now, and returns how many that has ended. */
   long destroyByHandle(Stored stored) {
     assert stored.isSaved() && stored.hasUser() : "only a user's session is found by its handle";
-    return revoke(stored.user(), "HANDLE", 1, stored.handle(), "NOSYNC");
+    return revoke(stored.user(), "HANDLE", 1, stored.handle());
   }
 
   /**

@@ -55,7 +55,7 @@ final class RememberedDevices {
 
   /** Whether the server has no room for a write. That may pass. */
   static boolean isFull(DataAccessException error) {
-    return List.of("OOM", "QUOTA").contains(Commands.codeOf(error));
+    return Commands.isDiskFull(error) || List.of("OOM", "QUOTA").contains(Commands.codeOf(error));
   }
 
   /**

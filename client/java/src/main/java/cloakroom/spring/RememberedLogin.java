@@ -216,7 +216,10 @@ final class RememberedLogin {
     }
   }
 
-  /** Gives the device a session. Returns null if it has just ended, or the request is late. */
+  /**
+   * Gives the device a session. Returns null if it has just ended, the request is late, or the
+   * server's disk is full.
+   */
   private Stored openSession(CloakroomSession session) {
     String newId = backend.settings().ids().generate();
     if (!isLinked()) {
@@ -227,8 +230,16 @@ final class RememberedLogin {
       // that id too, and delete the data that the other request has stored.
       return null;
     }
-    return backend.rememberedDevices()
-        .resume(cookie.secret(), newId, session.getMaxInactiveInterval());
+    try {
+      return backend.rememberedDevices()
+          .resume(cookie.secret(), newId, session.getMaxInactiveInterval());
+    } catch (DataAccessException error) {
+      if (!Commands.isDiskFull(error)) {
+        throw error;
+      }
+      warnOfUnsavedLogin(error);
+      return null;
+    }
   }
 
   /**
@@ -326,10 +337,14 @@ final class RememberedLogin {
         backend.records().destroy(opened.id()); // Or each page would leave another device behind.
         throw error;
       }
-      RememberMe.LOG.warn("A \"remember me\" login lasts for one request, whose changes are "
-          + "dropped: " + Commands.messageOf(error));
+      warnOfUnsavedLogin(error);
       return null;
     }
+  }
+
+  private static void warnOfUnsavedLogin(DataAccessException error) {
+    RememberMe.LOG.warn("A \"remember me\" login lasts for one request, whose changes are "
+        + "dropped: " + Commands.messageOf(error));
   }
 
   /**

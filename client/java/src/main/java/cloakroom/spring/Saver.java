@@ -117,7 +117,7 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
       dropLogin("its session has ended");
       return Outcome.ENDED;
     }
-    boolean isSaved = write.returnsToImpersonator() ? sendOrEnd(write) : write.send();
+    boolean isSaved = write.returnsToImpersonator() ? sendOrEnd(write) : sendOrLogOut(write);
     if (!isSaved) {
       return Outcome.ENDED;
     }
@@ -132,6 +132,21 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
       session.requestState().onUserSwitch.run();
     }
     return Outcome.STORED;
+  }
+
+  /**
+   * A full disk refuses a logout that also replaces the id, or that changes a listed session. The
+   * whole session then ends, and the error reports the loss of its data.
+   */
+  private boolean sendOrLogOut(Write write) {
+    try {
+      return write.send();
+    } catch (DataAccessException error) {
+      if (write.removesUser() && Commands.isDiskFull(error)) {
+        backend.records().destroyByHandle(session.stored());
+      }
+      throw error;
+    }
   }
 
   /** A session that the server refuses to the employee must not go on as the customer's. */

@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import org.springframework.dao.DataAccessException;
 import org.springframework.session.SaveMode;
 import org.springframework.util.Assert;
 
@@ -148,6 +149,10 @@ final class Write {
     return kind == SaveKind.SWITCH_USER;
   }
 
+  boolean removesUser() {
+    return kind == SaveKind.REMOVE_USER;
+  }
+
   boolean createsAnonymousSession() {
     return kind == SaveKind.CREATE;
   }
@@ -177,7 +182,15 @@ final class Write {
       extendIfDue();
       return true;
     }
-    String handle = runStep();
+    String handle;
+    try {
+      handle = runStep();
+    } catch (DataAccessException error) {
+      if (!Commands.isDiskFull(error) || !onlyExtends()) {
+        throw error;
+      }
+      return true;
+    }
     if (handle == null) {
       return false;
     }
@@ -226,8 +239,11 @@ final class Write {
   }
 
   private boolean hasNothingToSend() {
-    return kind == SaveKind.MERGE && changes.isEmpty() && !session.needsExtending()
-        && metaChanges().isEmpty();
+    return onlyExtends() && !session.needsExtending();
+  }
+
+  private boolean onlyExtends() {
+    return kind == SaveKind.MERGE && changes.isEmpty() && metaChanges().isEmpty();
   }
 
   /** Stores a new anonymous session. */

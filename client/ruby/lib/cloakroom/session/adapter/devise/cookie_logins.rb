@@ -68,29 +68,26 @@ module Cloakroom
       def resume(device) = @devices.resume(device, @state.lifetime.nonzero?, @state.browser.address)
 
       def log_in_by_resuming(accepted)
-        record = resume(accepted.device)
-        # Without a record, the device has ended since RememberMe#accept_cookie? found it.
+        record = resume_with_data(accepted.device)
         return authenticate_without_session(accepted) unless record
-
-        is_stored = try_store_data(record)
-        return authenticate_without_session(accepted) unless is_stored
 
         continue_in(record)
         @links.record_own_link(accepted.cookie.link_id)
       end
 
-      # Stores the data of a resumed device. If the server is full, the request must still have its user, or a logout
-      # behind +authenticate_user!+ would never run.
-      def try_store_data(record)
-        store_data(record)
-        true
+      # Resumes a device, and stores the request's data. Returns nil if the device has just ended, or the server is
+      # full. The request must then still have its user, or a logout behind +authenticate_user!+ would never run.
+      def resume_with_data(device)
+        record = resume(device)
+        store_data(record) if record
+        record
       rescue Redis::CommandError => e
-        raise unless Connection.refusal?(e)
+        raise unless record ? Connection.refusal?(e) : Connection.disk_full?(e)
 
         @state.browser.warn("a login by a remember cookie lasts for one request: #{e.message}")
         @links.record_left_anonymous
-        @links.record_resumed_without_room(record.token)
-        false
+        @links.record_resumed_without_room(record&.token || Ids.generate)
+        nil
       end
 
       def begin_device(accepted)
