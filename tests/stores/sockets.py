@@ -191,6 +191,15 @@ class Sockets(SocketCase):
     def test_socket_can_write_and_log_out_after_id_renewals(self) -> None:
         self.assert_acts_after_renewals()
 
+    def test_socket_can_touch_and_log_out_on_a_full_disk(self) -> None:
+        self.policy({"quantum-ms": 0})
+        logins = [self.login(self.name, self.polling)[1] for _ in self.polling.about["protocols"]]
+        with self.place.with_full_disk():
+            for number, sockets in enumerate(logins):
+                sockets[number].ask("touch")
+                sockets[number].send("logout")
+            wait_for(lambda: not self.place.call("SESSION.LIST", NAMESPACE, self.name)[1])
+
     def test_socket_that_reconnects_with_a_just_replaced_cookie_is_told_to_retry(self) -> None:
         browser, _ = self.login(self.name, self.polling)
         token = named(self.place.call("SESSION.ROTATE", self.token(), "REAUTH"))["token"]

@@ -13,7 +13,7 @@ import { getSchema } from 'better-auth/db';
 import { admin, bearer, jwt, multiSession, twoFactor } from 'better-auth/plugins';
 import { cloakroom } from 'cloakroom-session/better-auth';
 import { Sessions } from 'cloakroom-session/core';
-import { connect } from './server.js';
+import { connect, connectWithLog } from './server.js';
 
 globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18 has no global `crypto`.
 const ORIGIN = 'http://127.0.0.1';
@@ -558,4 +558,18 @@ for (const generateId of ['uuid', 'serial']) {
 test('Better Auth: the option secondaryStorage is rejected', async (t) => {
   const secondaryStorage = { get() {}, set() {}, delete() {} };
   await assert.rejects(application(await connect(t), { secondaryStorage }), /secondaryStorage/);
+});
+
+test('sessions that are due for a refresh can be read and ended on a full disk', async (t) => {
+  const { client, fillDisk } = await connectWithLog(t);
+  const { browser } = await application(client, { session: { updateAge: 0 } });
+  const [laptop, phone] = [browser('laptop'), browser('phone')];
+  for (const each of [laptop, phone]) await each.login('ana');
+  await fillDisk();
+  assert.equal((await laptop.session()).userId, 'ana');
+  assert.equal((await laptop('/revoke-other-sessions', {})).status, 200);
+  assert.equal(await phone.session(), undefined);
+  for (const [name, value] of laptop.jar) phone.jar.set(name, value);
+  assert.equal((await laptop('/sign-out', {})).status, 200);
+  assert.equal(await phone.session(), undefined);
 });

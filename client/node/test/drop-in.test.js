@@ -8,7 +8,7 @@ const { CloakroomStore, DropInStore } = require('cloakroom-session');
 const { RedisStore } = require('connect-redis');
 const { record, sender } = require('../lib/link');
 const { FaultProxy } = require('./proxy');
-const { CLIENTS, connect } = require('./server');
+const { CLIENTS, connect, connectWithLog } = require('./server');
 const { call, codeOf, login, put, read, renew, site, user } = require('./site');
 
 const LONG_ID = 'an-id-of-the-framework-0123456789';
@@ -368,6 +368,26 @@ test('Fastify: a running request extends a session that is about to expire', asy
   const extended = proxy.spoil('SESSION.SAVE', (socket, reply) => socket.write(reply));
   await ana.run((request) => extended.then(advance).then(() => set('paid', 1)(request)));
   assert.deepEqual((await ana.run(data))[2], [{ userId: 'ana', paid: 1 }]);
+});
+
+test('Fastify: pages that read and logouts work on a full disk', async (t) => {
+  const { client, fillDisk } = await connectWithLog(t);
+  const logins = [];
+  for (const options of [{ user }, {}]) {
+    const browser = await fastifySite(t, dropIn(client, options));
+    for (const logout of ['destroy', 'regenerate']) {
+      const ana = browser();
+      await ana.run(set('userId', 'ana'));
+      logins.push({ ana, copy: browser(ana.cookie), logout });
+    }
+  }
+  await fillDisk();
+  for (const { ana, copy, logout } of logins) {
+    assert.deepEqual((await ana.run(data))[2], [{ userId: 'ana' }]);
+    assert.equal((await ana.run(set('cart', 1)))[0], 500);
+    assert.equal((await ana.run(({ session }) => session[logout]()))[0], 200);
+    assert.deepEqual((await copy.run(data))[2], [{}]);
+  }
 });
 
 test('updateAllDevices is not undone by Fastify\'s saves and renewals', async (t) => {

@@ -1,6 +1,7 @@
 // Test helpers that start a server and create each kind of Redis client.
 'use strict';
-const { spawn } = require('node:child_process');
+const { execFileSync, spawn } = require('node:child_process');
+const { randomBytes } = require('node:crypto');
 const { once } = require('node:events');
 const { mkdtempSync, rmSync } = require('node:fs');
 const net = require('node:net');
@@ -86,4 +87,18 @@ async function connect(t, kind = 'node-redis 5', { proxy, timeout, ...options } 
   return client;
 }
 
-module.exports = { ALL_CLIENTS, CLIENTS, PROGRAM, connect, freePort, serve };
+/** Connects to a server that has a log. `fillDisk` limits the size of its files, and fills them. */
+async function connectWithLog(t) {
+  const client = await connect(t, undefined, { args: ['--appendonly', 'yes'] });
+  async function fillDisk() {
+    const [, pid] = /process_id:(\d+)/.exec(await client.sendCommand(['INFO', 'server']));
+    execFileSync('prlimit', ['--pid', pid, '--fsize=12000000']);
+    for (const size of [200000, 5000, 1]) {
+      const write = () => client.sendCommand(['SET', 'filler', randomBytes(size)]);
+      while (await write().catch(() => false));
+    }
+  }
+  return { client, fillDisk };
+}
+
+module.exports = { ALL_CLIENTS, CLIENTS, PROGRAM, connect, connectWithLog, freePort, serve };

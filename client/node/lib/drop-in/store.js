@@ -432,7 +432,7 @@ class DropInStore extends Store {
       const read = request.baseOf(id, source);
       const saved = await send(request, read, write).catch((error) => {
         if (!hasCode(error, DISK_FULL)) throw error;
-        return settleOnFullDisk(request, read, write, error);
+        return settleOnFullDisk(request, id, read, write, error);
       });
       if (saved && req) this.#tracker.setSource(session, request.remember(saved));
       return null;
