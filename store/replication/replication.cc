@@ -245,6 +245,11 @@ Hello Replication::Greeting() const {
   hello.host = options_.host;
   hello.held_back = newest().sequence - shard_.newest().sequence;
   director_->CompleteGreeting(hello);
+  // A primary that restarts without a log in mid-failover keeps its lineage only to be recognized.
+  // Its data may differ from that lineage's, for example by the sessions that it has left out.
+  if (hello.take_over && persistence_ != nullptr && !persistence_->options().log &&
+      shard_.changes() == 0)
+    hello.empty = true;
   return hello;
 }
 

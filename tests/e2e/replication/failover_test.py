@@ -231,6 +231,23 @@ class FailoverTest(ReplicaCase):
             self.wait_level(other, primary)
             self.assert_equal(other, primary)
 
+    def test_a_primary_without_a_log_that_is_killed_when_it_has_asked_regains_its_sessions(self):
+        no_log = ("--appendonly", "no")
+        server, primary, other_server, other = self.pair(*no_log)
+        token = primary.call("SESSION.CREATE", "web", "ana")[1]
+        primary.call("SAVE")
+        wait_for(lambda: primary.call("WAIT", 1, 100) == 1)
+        other_server.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(other_server.process.send_signal, signal.SIGCONT)
+        primary.call("FAILOVER")
+        wait_for(lambda: self.state(primary) == "failover-in-progress")
+        kill(server)
+        _, primary = self.start(*no_log, folder=server.folder)
+        other_server.process.send_signal(signal.SIGCONT)
+        wait_for(lambda: self.ended(primary, "slave") and self.ended(other, "master"))
+        self.wait_level(other, primary)
+        self.assertIsNotNone(primary.call("SESSION.GET", token))
+
     def test_a_person_may_decide_who_the_primary_is(self):
         for words in (("FAILOVER", "ABORT"), ("REPLICAOF", "NO", "ONE")):
             server, primary, _, _ = self.doubtful()
