@@ -72,7 +72,7 @@ backup:
 restore:
   enabled: false
   path: ""  # one backup below /backups. Empty: the newest
-  options: []  # of `cloakroom-cli backup restore`, such as --no-sessions
+  options: []  # of `cloakroom-cli backup restore`, such as --with-sessions
   download: {}  # a container that runs first, and fetches backups into /backups
   claims: []  # instead of a backup: the data volumes of a cluster that has lost its quorum
 

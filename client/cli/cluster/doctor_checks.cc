@@ -336,7 +336,7 @@ class NodeExam {
                  "The server is in test mode: it saves nothing, and clients can erase all data",
                  "Restart it without test-mode, unless only tests use it");
     if (fields_["appendonly"] != "yes")
-      return Add("persistence", "The log is off, so a crash loses recent writes",
+      return Add("persistence", "The log is off, so a crash loses recent writes and all sessions",
                  "Set appendonly yes");
     if (fields_["appendfsync"] == "no")
       Add("persistence", "The log is not synced to disk", "Set appendfsync everysec");

@@ -20,7 +20,10 @@
 {{- with $restore.download }}{{ $steps = list (dict "name" "download" "container" .) }}{{ end }}
 {{- end }}
 {{- $steps = append $steps (include "cloakroom.applyStep" . | fromJson) }}
-{{- $steps = append $steps (dict "name" "restore" "command" (printf "-h %s-0.%[1]s.%s backup restore" $name (include "cloakroom.domain" .)) "args" (append ($restore.options | default list) $path)) }}
+{{- $options := $restore.options | default list }}
+{{- /* Surviving volumes lack only the last moments, so their sessions stay. */}}
+{{- if and $restore.claims (not (has "--no-sessions" $options)) }}{{ $options = append $options "--with-sessions" | uniq }}{{ end }}
+{{- $steps = append $steps (dict "name" "restore" "command" (printf "-h %s-0.%[1]s.%s backup restore" $name (include "cloakroom.domain" .)) "args" (append $options $path)) }}
 {{ include "cloakroom.job" (dict "root" . "name" (printf "%s-restore" $name)) }}
 spec:
   backoffLimit: 3
