@@ -13,8 +13,10 @@ namespace {
 constexpr size_t kSweepUnits = 4096;  // how many dead entries to free after each import step
 constexpr size_t kTouchUnits = 4096;  // how many imported keys to visit per step
 constexpr uint64_t kFirstBytes = 6;   // enough bytes to tell an RDB file from commands
-// After an incomplete command, at most this many bytes are searched for further commands.
+// An incomplete command is searched for further commands in pieces of this size. They overlap, so
+// that each command's name is whole in one of them.
 constexpr uint64_t kTailBytesMax = uint64_t{16} << 20;
+constexpr uint64_t kTailOverlapBytes = 256;
 
 constexpr std::string_view kWhatToDo =
     ". Nothing was changed. Run redis-check-aof for details, or with --fix to truncate the file "
@@ -122,7 +124,9 @@ bool AofLoader::AtEnd() const {
 Result<void> AofLoader::EndPart() {
   const Part& part = parts_[at_];
   if (dump_ != nullptr)
-    return Fail(Code::kInvalid, "the dump in it does not end within its {} bytes", part.size_bytes);
+    return Fail(Code::kInvalid,
+                "offset 0: the dump that starts here does not end within the {} bytes of the file",
+                part.size_bytes);
   if (stream_->applied() < part.size_bytes) TRY_VOID(JudgeTail());
   progress_.read_bytes += part.size_bytes - read_;
   stream_.reset();
@@ -144,16 +148,18 @@ Result<void> AofLoader::JudgeTail() {
         Code::kInvalid,
         "offset {}: the {} that starts here is incomplete, and only the last file may be truncated",
         from, what);
+  for (uint64_t at = command; at < part.size_bytes; at += kTailBytesMax - kTailOverlapBytes) {
+    std::string tail(std::min(part.size_bytes - at, kTailBytesMax), '\0');
+    TRY(const size_t got, part.file->ReadNow(at, tail));
+    if (EndsInCommands(std::string_view(tail).substr(0, got)))
+      return Fail(Code::kInvalid,
+                  "offset {}: the command that begins here is damaged: others follow", command);
+  }
   if (options_.refuse_torn_end)
     return Fail(Code::kInvalid,
                 "offset {}: the {} that starts here is incomplete; option aof-load-truncated yes "
                 "leaves it out",
                 from, what);
-  std::string tail(std::min(part.size_bytes - command, kTailBytesMax), '\0');
-  TRY(const size_t got, part.file->ReadNow(command, tail));
-  if (HoldsCommand(std::string_view(tail).substr(0, got)))
-    return Fail(Code::kInvalid, "offset {}: the command that begins here is damaged: others follow",
-                command);
   Log(LogLevel::kWarning,
       "{} ends in the middle of a {}: ignoring the last {} of its {} bytes, starting at offset {}",
       part.path, what, part.size_bytes - from, part.size_bytes, from);

@@ -22,7 +22,7 @@ namespace cloakroom {
 /// expire only when the file says so. Afterwards, time resumes and expired keys are freed.
 ///
 /// If Redis was killed, the last part may be torn. Its incomplete command, or MULTI without EXEC,
-/// is then skipped. The files are not modified.
+/// is then skipped. Anything else that is malformed stops the import. The files are not modified.
 class AofLoader final : public StateImport {
  public:
   struct Options {

@@ -37,24 +37,6 @@ StreamKind KindOf(std::string_view name) {
   }
 }
 
-/// The length of the complete comment lines at the front of `input`. They begin with #. Redis
-/// writes them if aof-timestamp-enabled is set.
-size_t CommentBytes(std::string_view input) {
-  size_t at = 0;
-  while (at < input.size() && input[at] == '#') {
-    const size_t end = input.substr(at, kLineBytesMax).find('\n');
-    if (end == input.npos) break;
-    at += end + 1;
-  }
-  return at;
-}
-
-/// Whether `input`, which may be incomplete, could be the start of a RESP array.
-bool MayBeginArray(std::string_view input) {
-  return input.empty() ||
-         (input[0] == '*' && (input.size() == 1 || (input[1] >= '1' && input[1] <= '9')));
-}
-
 }  // namespace
 
 void CommandQueue::Add(const StreamCommand& command) {
@@ -99,6 +81,7 @@ void CommandStream::Resume() {
   if (std::exchange(in_transaction_, false)) db_ = db_before_;
   queue_.Clear();
   parser_.Reset();
+  file_parser_ = {};
 }
 
 Result<size_t> CommandStream::Feed(std::string_view input, bool& starved) {
@@ -107,12 +90,13 @@ Result<size_t> CommandStream::Feed(std::string_view input, bool& starved) {
   size_t used = 0;
   for (Parsed& each : parsed_) {
     each.command.db = db_;
-    Advance(each.comment_bytes);
-    TRY_VOID(Take(each.command));
+    if (each.arg_count > 0) {
+      TRY_VOID(Take(each.command));
+      ++commands_;
+    }
     Advance(each.bytes);
-    used += each.comment_bytes + each.bytes;
+    used += each.bytes;
   }
-  commands_ += parsed_.size();
   Advance(rest.done);
   if (rest.error) return tl::unexpected(*rest.error);
   return used + rest.done;
@@ -120,37 +104,44 @@ Result<size_t> CommandStream::Feed(std::string_view input, bool& starved) {
 
 /// Parses a group of commands before executing any, so that their memory is prefetched.
 CommandStream::Rest CommandStream::ParseAhead(std::string_view input) {
-  constexpr RequestLimits kLimits{.arg_bytes_max = std::numeric_limits<uint32_t>::max()};
-  const bool file = source_ == Source::kFile;
   args_.Clear();
   parsed_.clear();
   Rest rest;
   for (size_t at = 0; parsed_.size() < kGroup;) {
     const size_t first = args_.views.size();
-    const size_t comment_bytes = file ? CommentBytes(input.substr(at)) : 0;
-    const std::string_view front = input.substr(at + comment_bytes);
-    RequestParser::Step step{RequestParser::Status::kNeedMore, 0};
-    if (!file || MayBeginArray(front))
-      step = parser_.Next(front, kLimits, args_);
-    else if (front[0] != '#' || front.size() >= kLineBytesMax)
-      rest.error = Error{Code::kInvalid, "expected * and a number of words"};
-    if (step.status == RequestParser::Status::kError)
-      rest.error = Error{Code::kInvalid, parser_.error()};
+    const RequestParser::Step step = ParseNext(input.substr(at), rest.error);
     if (step.status != RequestParser::Status::kRequest) {
-      rest.done = comment_bytes + step.consumed;
+      rest.done = step.consumed;
       rest.starved = true;
       break;
     }
-    parsed_.push_back({first, args_.views.size() - first, comment_bytes, step.consumed, {}});
-    at += comment_bytes + step.consumed;
+    parsed_.push_back({first, args_.views.size() - first, step.consumed, {}});
+    at += step.consumed;
   }
   // The arguments have their final addresses only after the whole group is parsed.
   for (Parsed& each : parsed_) {
+    if (each.arg_count == 0) continue;
     args_.views[each.first_arg] = target_.OriginalName(args_.views[each.first_arg]);
     each.command = {db_, Args(std::span(args_.views).subspan(each.first_arg, each.arg_count)), {}};
     target_.Expect(each.command);
   }
   return rest;
+}
+
+/// Parses the front of `input` with the source's parser, and appends any arguments to `args_`. Sets
+/// `error` if the input is malformed.
+RequestParser::Step CommandStream::ParseNext(std::string_view input, std::optional<Error>& error) {
+  using Status = RequestParser::Status;
+  if (source_ == Source::kFile) {
+    const Result<size_t> bytes = file_parser_.Next(input, args_.views);
+    if (bytes) return {*bytes > 0 ? Status::kRequest : Status::kNeedMore, *bytes};
+    error = bytes.error();
+    return {Status::kError, 0};
+  }
+  constexpr RequestLimits kLimits{.arg_bytes_max = std::numeric_limits<uint32_t>::max()};
+  const RequestParser::Step step = parser_.Next(input, kLimits, args_);
+  if (step.status == Status::kError) error = Error{Code::kInvalid, parser_.error()};
+  return step;
 }
 
 void CommandStream::Advance(size_t bytes) {

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/migrate/aof_parser.h"
 #include "redis_compat/migrate/migration_target.h"
 #include "redis_compat/resp/request_parser.h"
 #include "store/base/result.h"
@@ -42,7 +43,7 @@ class CommandStream {
  public:
   enum class Source : uint8_t {
     kPrimary,  // a connection
-    kFile,     // may have comment lines that begin with #, and has no inline requests
+    kFile,     // an append-only file: see AofParser
   };
   /// `acknowledge` is called when the primary asks for the replica's offset. It reads applied().
   CommandStream(MigrationTarget& target, std::function<void()> acknowledge,
@@ -70,16 +71,17 @@ class CommandStream {
   /// The offset of the next command, or after an error, of the failed command.
   [[nodiscard]] uint64_t position() const { return taken_; }
   /// The minimum input that the current command needs, in bytes. 0: unknown.
-  [[nodiscard]] size_t BytesNeeded() const { return parser_.BytesNeeded(); }
+  [[nodiscard]] size_t BytesNeeded() const {
+    return source_ == Source::kFile ? file_parser_.BytesNeeded() : parser_.BytesNeeded();
+  }
   [[nodiscard]] uint64_t commands() const { return commands_; }
 
  private:
   /// A parsed command that is not executed yet.
   struct Parsed {
     size_t first_arg;
-    size_t arg_count;
-    size_t comment_bytes;  // length of the comment lines before it
-    size_t bytes;          // length of the command in the input
+    size_t arg_count;  // 0 for an annotation
+    size_t bytes;      // length of the command in the input
     StreamCommand command;
   };
   /// The input after the parsed commands.
@@ -90,6 +92,7 @@ class CommandStream {
   };
 
   [[nodiscard]] Rest ParseAhead(std::string_view input);
+  [[nodiscard]] RequestParser::Step ParseNext(std::string_view input, std::optional<Error>& error);
   [[nodiscard]] Result<void> Take(const StreamCommand& command);
   void Advance(size_t bytes);
   void Publish(Args args);
@@ -101,6 +104,7 @@ class CommandStream {
   const std::function<void()> acknowledge_;
   const Source source_;
   RequestParser parser_;
+  AofParser file_parser_;
   RequestArgs args_;
   std::vector<Parsed> parsed_;
   uint64_t taken_ = 0;    // bytes of the stream that were removed from the input

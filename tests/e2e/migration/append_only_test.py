@@ -188,6 +188,20 @@ class AppendOnlyTest(InFolder):
         client = self.start("--import-other-types", "skip")
         self.assertEqual(client.call("KEYS", "*"), [b"a"])
 
+    def test_malformed_aof_stops_startup_until_it_is_repaired(self) -> None:
+        self.write_some()
+        newest = pathlib.Path(self.folder, NEWEST)
+        whole = newest.read_bytes()
+        for malformed, offset, reason in (
+                (whole.replace(b"\r\n", b"\n"), 0, "line ends may have been converted"),
+                (b"\xef\xbb\xbf" + whole, 0, "found the byte 0xEF"),
+                (whole + b"*3\r\n$3\r\nSE" + bytes(4096), len(whole), "found the byte 0x00"),
+                (whole + b"*3\r\njunk", len(whole), "expected $ and a length")):
+            newest.write_bytes(malformed)
+            self.refused(f"{NEWEST}: offset {offset}: ", reason)
+        newest.write_bytes(whole)
+        self.assertEqual(self.start().call("GET", "a"), b"2")
+
     def test_aof_load_truncated_no_rejects_a_truncated_tail(self) -> None:
         self.write_some()
         with open(self.folder + "/" + NEWEST, "ab") as file:

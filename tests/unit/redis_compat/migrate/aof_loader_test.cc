@@ -222,11 +222,92 @@ TEST_F(AofLoaderTest, ASizeBeyondTheFileIsNotWaitedFor) {
               HasSubstr("offset 0: the command that begins here is damaged: others follow"));
 }
 
+TEST_F(AofLoaderTest, ADamagedLengthIsFoundWhateverFollows) {
+  const std::string head = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$3000000000\r\n";
+  const std::string next = Words({"SET", "a", "1"});
+  for (const std::string& rest :
+       {next + "#TS:1\r\n", next + std::string(4096, '\0'), next.substr(0, 15),
+        next + "junk\r\n" + next, std::string(17 << 20, 'v') + "\r\n" + next})
+    EXPECT_THAT(LoadOne(head + "v\r\n" + rest), HasSubstr("offset 0: the command that begins"));
+}
+
+TEST_F(AofLoaderTest, ATornValueMayQuoteACommand) {
+  const std::string set = Words({"SET", "k", "log:\r\n" + Words({"DEL", "a"}) + "and more text"});
+  EXPECT_EQ(LoadOne(Words({"SET", "a", "1"}) + set.substr(0, set.size() - 5)), "");
+  EXPECT_EQ(Value("a"), "string 1");
+}
+
+TEST_F(AofLoaderTest, ConvertedLineEndsAreRefused) {
+  for (const std::string start : {"", "#TS:1700000000\r\n"}) {
+    for (const std::string_view line_end : {"\n", "\r", "\r\r\n", " "}) {
+      if (!start.empty() && line_end == " ") continue;  // that is one long annotation
+      std::string bytes = start + Words({"SET", "k", "v"}) + Words({"SET", "l", "v"});
+      for (size_t at = 0; (at = bytes.find("\r\n", at)) != bytes.npos; at += line_end.size())
+        bytes.replace(at, 2, line_end);
+      EXPECT_THAT(LoadOne(bytes), HasSubstr(": expected CRLF after ")) << bytes;
+    }
+  }
+}
+
+// No bytes can complete these, so no Redis was killed while it wrote them.
+TEST_F(AofLoaderTest, OnlyAValidBeginningIsTorn) {
+  const std::string whole = Words({"SET", "k", "v"});
+  const std::string zeros(100, '\0');
+  const std::string del = "*2\r\n$3\r\nDEL\r\n";
+  const std::vector<std::string> tails{"junk",
+                                       "\r\n",
+                                       "\xEF\xBB\xBF" + whole,
+                                       zeros,
+                                       "*" + zeros,
+                                       "*2" + zeros,
+                                       "*2x",
+                                       "*0",
+                                       "*-1",
+                                       "*02",
+                                       "*\r\n",
+                                       "*2\rx",
+                                       "*99999999999",
+                                       "#TS:1" + zeros,
+                                       del + zeros,
+                                       del + "k",
+                                       del + whole,
+                                       del + "#TS:1\r\n",
+                                       del + "$-1",
+                                       del + "$01",
+                                       del + "$\r",
+                                       del + "$1x",
+                                       del + "$1\r\nkk",
+                                       del + "$1\r\nk\rx",
+                                       del + "$1\r\nk\n",
+                                       del + "$4294967296",
+                                       del + "$5\r\nk" + zeros};
+  for (const std::string& tail : tails) {
+    for (const std::string& before : {whole, whole + Words({"MULTI"}) + whole}) {
+      Put("one.aof", before + tail);
+      for (const uint64_t bytes : {1, 1 << 20})
+        EXPECT_THAT(Load("/aof/one.aof", bytes),
+                    StartsWith("/aof/one.aof: offset " + std::to_string(before.size()) + ": "))
+            << tail;
+    }
+  }
+}
+
+// Redis skips the two bytes after a value unseen, and would load a value of the wrong length.
+TEST_F(AofLoaderTest, EachLineEndIsChecked) {
+  const std::string whole = MakeSample().bytes;
+  for (size_t at = 0; at < whole.size(); ++at) {
+    if (whole[at] != '\r' && whole[at] != '\n') continue;
+    std::string bytes = whole;
+    bytes[at] = '\0';
+    EXPECT_THAT(LoadOne(bytes), HasSubstr("expected CRLF")) << at;
+  }
+}
+
 TEST_F(AofLoaderTest, ADamagedDumpIsTold) {
   const RdbBytes items = RdbBytes{}.Byte(254).Length(0).Byte(0).String("k").String("v");
   std::string dump = Dump(items);
   EXPECT_THAT(LoadParts({dump.substr(0, dump.size() - 9), ""}),
-              StartsWith("/aof/a: the dump in it does not end"));
+              StartsWith("/aof/a: offset 0: the dump that starts here does not end"));
   dump[dump.size() - 1] ^= 1;
   EXPECT_THAT(LoadParts({dump, ""}), StartsWith("/aof/a: offset "));
 }
@@ -251,7 +332,8 @@ TEST_F(AofLoaderTest, UnsupportedTypesAreRefusedOrLeftOut) {
 TEST_F(AofLoaderTest, InlineRequestsAreNoCommands) {
   EXPECT_THAT(LoadOne("SET k v\r\n"), HasSubstr("offset 0: expected *"));
   EXPECT_THAT(LoadOne("*0\r\nSET k v\r\n"), HasSubstr("offset 0: expected *"));
-  EXPECT_THAT(LoadOne("#" + std::string(70'000, 'x') + "\r\n"), HasSubstr("offset 0: expected *"));
+  EXPECT_THAT(LoadOne("#" + std::string(70'000, 'x') + "\r\n"),
+              HasSubstr("offset 0: an annotation is longer"));
 }
 
 }  // namespace
