@@ -61,6 +61,12 @@ class Config {
   [[nodiscard]] bool changed(const Option& option) const { return changed_.contains(&option); }
   /// Records whether an included file sets the option. Setting it on the command line clears this.
   void RecordIncluded(const Option& option, bool is_included);
+  /// Records that the command line sets the option.
+  void RecordOnCommandLine(const Option& option) { on_command_line_.insert(&option); }
+  /// Whether the command line sets the option, so that no change of a file affects the next start.
+  [[nodiscard]] bool IsOnCommandLine(const Option& option) const {
+    return on_command_line_.contains(&option);
+  }
   /// Whether an included file set the option, and neither the command line nor a command did.
   [[nodiscard]] bool IsLeftToFiles(const Option& option) const {
     return included_.contains(&option) && !changed(option);
@@ -76,6 +82,7 @@ class Config {
   Settings settings_;
   std::set<const Option*> changed_;
   std::set<const Option*> included_;
+  std::set<const Option*> on_command_line_;
   AclUsers users_;
   std::set<const Option*> given_;  // options set by a file, the command line or a command
 };

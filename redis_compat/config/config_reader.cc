@@ -196,6 +196,7 @@ void ConfigReader::RecordSource(const Option& option, int depth) {
   else if (const auto found = included_.find(&option); found != included_.end())
     found->second.overrider = line_;
   config_.RecordIncluded(option, included_.contains(&option));
+  if (line_.path.empty()) config_.RecordOnCommandLine(option);
 }
 
 /// Warns that a line overrides an included file. CONFIG REWRITE may have added the line unnoticed.

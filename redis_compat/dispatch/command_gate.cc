@@ -22,6 +22,12 @@ bool WaitsForRestore(const CommandSpec& spec, size_t /*arg_count*/) {
          (NeedsPrimary(spec) || spec.name == "ping");
 }
 
+/// Whether the reply shows sessions, their history or blocks. Policies and counts admit nobody.
+bool ReadsSessions(const CommandSpec& spec, size_t /*arg_count*/) {
+  return spec.group == "session" && (spec.flags & kReadonly) != 0 &&
+         (spec.flags & (kSessionKeys | kExemptAsListing)) != 0;
+}
+
 }  // namespace
 
 std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
@@ -94,6 +100,11 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
     return Error{Code::kVerbatim,
                  fmt::format("STALE This replica is further behind its primary than {} allows.",
                              is_own ? "CLIENT MAX-LAG" : "replica-max-lag")};
+  if (role_limits_.refuses_sessions && AnyOf(client, args, command, ReadsSessions))
+    return Error{Code::kPrimaryLost,
+                 fmt::format("This replica has not been in sync with its primary in the last {} "
+                             "seconds, so it may lack logouts. Read sessions on the primary.",
+                             RoleLimits::kLostMaxMs / 1000)};
   return std::nullopt;
 }
 

@@ -16,6 +16,11 @@ struct RoleLimits {
     bool cut_off = false;  // reads are refused as long as the primary cannot be reached
   };
   Lag lag;
+
+  /// Outside a cluster, a replica that has lost its primary for this long does not read sessions,
+  /// because it may lack a logout.
+  static constexpr TimeMs kLostMaxMs = 3000;
+  bool refuses_sessions = false;  // unused on a primary
 };
 
 }  // namespace cloakroom

@@ -1,5 +1,8 @@
 #pragma once
 
+#include <cstdint>
+#include <optional>
+
 #include "redis_compat/config/settings.h"
 #include "redis_compat/connections/server_env.h"
 #include "redis_compat/dispatch/dispatcher.h"
@@ -35,6 +38,8 @@ class RedisPrimary {
   [[nodiscard]] bool up() const { return link_.status().up; }
   /// How stale reads may be.
   [[nodiscard]] TimeMs LagMs() const { return probe_.LagMs(); }
+  /// See LagProbe::contact_us.
+  [[nodiscard]] std::optional<int64_t> contact_us() const { return probe_.contact_us(); }
   /// Fills in the INFO replication fields about the link to the primary.
   void Describe(ReplicationStatus& status) const;
 

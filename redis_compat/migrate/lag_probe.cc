@@ -35,10 +35,12 @@ void LagProbe::SetAuth(std::string_view user, std::string_view password) {
 void LagProbe::Step(const FollowerLink::Status& link) {
   const bool has_advanced = std::exchange(offset_, link.offset) != link.offset;
   if (has_advanced || !link.up) advanced_ms_ = NowMs();
+  const bool was_up = std::exchange(was_up_, link.up);
   if (!link.up) {
     samples_.clear();  // the next connection may have another replication id
     return Close();
   }
+  if (has_advanced || !was_up) contact_us_ = clock_.MonotonicUs();
   Converse(link);
   for (; !samples_.empty() && samples_.front().offset <= link.offset; samples_.pop_front())
     current_at_ms_ = std::max(current_at_ms_, samples_.front().asked_ms);
@@ -50,6 +52,7 @@ void LagProbe::Step(const FollowerLink::Status& link) {
 void LagProbe::Converse(const FollowerLink::Status& link) {
   std::string_view input(input_.data(), size_);
   if (const ReplyToken reply = TakeReplyToken(input); reply.kind != ReplyKind::kIncomplete) {
+    if (InfoField(reply.text, "master_link_status") != "down") contact_us_ = clock_.MonotonicUs();
     if (!input.empty() || !TakeReply(reply, link)) is_broken_ = true;
     size_ = 0;
     awaited_ = Awaited::kNothing;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -40,6 +41,9 @@ class LagProbe final : private StreamEvents {
   void Step(const FollowerLink::Status& link);
   /// The time since the link is last known to have had all writes, or else since construction.
   [[nodiscard]] TimeMs LagMs() const { return NowMs() - current_at_ms_; }
+  /// When the Redis last answered or sent commands while the link was up, by the monotonic clock.
+  /// Unlike the lag, this keeps up with an idle Redis whose offset is unknown. No value: never.
+  [[nodiscard]] std::optional<int64_t> contact_us() const { return contact_us_; }
 
  private:
   enum class Awaited : uint8_t { kNothing, kConnection, kAuth, kPoll };
@@ -84,6 +88,8 @@ class LagProbe final : private StreamEvents {
   uint64_t offset_ = 0;           // the link's offset at the last Step
   TimeMs advanced_ms_ = NowMs();  // when the link last advanced or was down
   TimeMs current_at_ms_ = NowMs();
+  bool was_up_ = false;  // whether the link was up at the last Step
+  std::optional<int64_t> contact_us_;
 };
 
 }  // namespace cloakroom

@@ -203,8 +203,7 @@ Result<void> ServerOptions::Rewrite() {
       RewriteConfigText(old_text, config_, parts_.users.accounts().users()));
   TRY_VOID(ReplaceFile(file_, text));
   saved_copy_out_ = settings().copy_out;
-  StandaloneRole* const role = parts_.replication.standalone();
-  return role == nullptr ? Result<void>() : role->RecordConfigured(settings().replica_of);
+  return parts_.replication.RecordConfigured(settings().replica_of);
 }
 
 Result<void> ServerOptions::Listen() {

@@ -56,8 +56,8 @@ ServerParts::ServerParts(const ServerEnv& its_env, ServerSetup&& setup, const Re
       saves(env, settings(), directory, shard, persistence, iteration, jobs),
       login_key(env, shard, dispatcher, persistence),
       role(env,
-           {options.config(), dispatcher, iteration, clients, users.accounts(), replication,
-            cluster},
+           {options.config(), options.file(), dispatcher, iteration, clients, users.accounts(),
+            replication, cluster},
            run_id, give_up),
       stop(env.clock, clients, persistence,
            [this] {

@@ -1,9 +1,11 @@
 #include "redis_compat/server/server_replication.h"
 
+#include <limits>
 #include <utility>
 #include <vector>
 
 #include "redis_compat/config/tls_settings.h"
+#include "redis_compat/server/configured_primary.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -28,6 +30,7 @@ ServerReplication::ServerReplication(const ServerEnv& env, const Parts& parts, s
                                      std::function<void(const Error& error)> failed)
     : env_(env),
       config_(parts.config),
+      config_file_(parts.config_file),
       iteration_(parts.iteration),
       dispatcher_(parts.dispatcher),
       shard_(parts.dispatcher.shard()),
@@ -129,6 +132,7 @@ bool ServerReplication::Step() {
 
 void ServerReplication::Housekeep() {
   if (replication_ == nullptr) return;
+  RecordContact();
   replication_->Housekeep();
   CountReplicas();
 }
@@ -161,7 +165,27 @@ void ServerReplication::CountReplicas() {
       counts && good < static_cast<size_t>(now.replicas_min);
 }
 
+/// Tells the dispatcher and chained replicas for how long a standalone server has lost its primary.
+/// Data that the server has loaded from disk is of unknown age, so a restart gains no time.
+void ServerReplication::RecordContact() {
+  if (standalone_ == nullptr || !is_loaded_) return;
+  const int64_t now_us = env_.clock.MonotonicUs();
+  std::optional<int64_t> known_us;
+  if (!shard_.following())
+    known_us = now_us;
+  else if (redis_ != nullptr)
+    known_us = redis_->contact_us();
+  else if (const ReplicaLink* const link = replication_->link())
+    known_us = link->in_sync_us();
+  if (known_us) in_sync_us_ = known_us;
+  const TimeMs lost_ms =
+      in_sync_us_ ? (now_us - *in_sync_us_) / 1000 : std::numeric_limits<TimeMs>::max();
+  replication_->streams().set_lost_ms(lost_ms);
+  dispatcher_.gate().role_limits().refuses_sessions = lost_ms >= RoleLimits::kLostMaxMs;
+}
+
 void ServerReplication::RecordLag() {
+  RecordContact();
   // There is no link to a primary if this server is not a replica, or is shutting down.
   if (replication_ == nullptr || replication_->link() == nullptr) return;
   const bool up = redis_ != nullptr ? redis_->up() : replication_->link()->online();
@@ -272,12 +296,27 @@ Result<void> ServerReplication::CheckStandsAlone(std::string_view command) const
               command);
 }
 
+Result<void> ServerReplication::RecordConfigured(const std::optional<PeerAddress>& primary) {
+  if (standalone_ == nullptr || config_.IsOnCommandLine(*FindOption("replicaof"))) return {};
+  return standalone_->RecordConfigured(primary);
+}
+
+/// Called before a promotion, which must also override a `replicaof` line that was written into the
+/// file after the start. A file that cannot be read counts as unchanged.
+Result<void> ServerReplication::ReadConfigAgain() {
+  if (config_file_.empty()) return {};
+  const Result<std::optional<PeerAddress>> primary = ReadConfiguredPrimary(config_file_);
+  return primary ? RecordConfigured(*primary) : Result<void>();
+}
+
 Result<void> ServerReplication::ReplicaOf(std::string_view host, uint16_t port) {
   TRY_VOID(CheckStandsAlone("REPLICAOF"));
   if (standalone_ == nullptr)
     return Fail(Code::kUnavailable, "a server in test mode has no replication");
   // A promotion starts a new replication history, so all data must be loaded first.
   if (host.empty() && !is_loaded_) return Fail(Code::kLoading, "");
+  if (host.empty()) TRY_VOID(ReadConfigAgain());
+  RecordContact();
   redis_.reset();
   if (host.empty())
     TRY_VOID(standalone_->Promote());
@@ -292,6 +331,7 @@ Result<bool> ServerReplication::Promote(const PromotionPoint& point) {
   TRY_VOID(CheckStandsAlone("PROMOTE"));
   if (standalone_ == nullptr)
     return Fail(Code::kUnavailable, "a server in test mode has no replication");
+  TRY_VOID(ReadConfigAgain());
   // Replication from a Redis is never delayed, so a promotion to the point before a flush will be
   // refused. Keep the link in that case.
   if (!point.before_flush) redis_.reset();

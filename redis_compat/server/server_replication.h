@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -31,6 +32,7 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
  public:
   struct Parts {
     Config& config;
+    const std::string& config_file;  // empty: there is none
     Dispatcher& dispatcher;
     Iteration& iteration;
     Clients& clients;
@@ -46,6 +48,8 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   void ApplyOptions();
   /// Called once the data is loaded. The server cannot be promoted before then.
   void OnLoaded() { is_loaded_ = true; }
+  /// Records that the configuration file now names `primary`. Fails on disk errors.
+  [[nodiscard]] Result<void> RecordConfigured(const std::optional<PeerAddress>& primary);
   /// On a replica, reports the replication lag to chained replicas and to the dispatcher, which
   /// enforces replica-max-lag and replica-serve-stale-data. Called before each iteration.
   void RecordLag();
@@ -81,11 +85,14 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   void FollowRedis();
   [[nodiscard]] CopyOutJobs::Source StateSource() const;
   void CountReplicas();
+  void RecordContact();
+  [[nodiscard]] Result<void> ReadConfigAgain();
   [[nodiscard]] TimeMs LagMs() const;
   void OnPublished(std::string_view channel, std::string_view payload, bool sharded) override;
 
   ServerEnv env_;
   Config& config_;
+  const std::string config_file_;
   Iteration& iteration_;
   Dispatcher& dispatcher_;
   Shard& shard_;
@@ -94,6 +101,8 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   const ClusterControl* const cluster_;
   const std::function<void(const Error& error)> failed_;
   bool is_loaded_ = false;
+  /// When this server last was a primary, or in sync with one. No value: not since it started.
+  std::optional<int64_t> in_sync_us_;
   std::unique_ptr<StandaloneRole> standalone_;
   std::unique_ptr<RedisPrimary> redis_;  // set only while the primary is a Redis server
   CopyOutJobs copy_out_;

@@ -27,6 +27,7 @@ Result<void> ServerStartup::Start() {
         now.memory_bytes_max == 0 ? "not set" : fmt::format("{} bytes", now.memory_bytes_max));
   CHECK(now.tls.port == 0 || parts_.env.tls != nullptr);
   TRY_VOID(parts_.options.Listen());
+  if (StandaloneRole* const role = parts_.role.standalone()) role->Configure(now.replica_of);
   if (parts_.persistence != nullptr && !parts_.persistence->started()) {
     TRY_VOID(parts_.persistence->Open());
     const int64_t began_us = parts_.env.clock.MonotonicUs();
@@ -54,7 +55,7 @@ Result<void> ServerStartup::BeginServing() {
         parts_.shard, *parts_.replication,
         parts_.persistence->log_counts() && !parts_.persistence->state_given()));
   else if (parts_.role.standalone() != nullptr)
-    TRY_VOID(parts_.role.standalone()->Start(parts_.settings().replica_of));
+    TRY_VOID(parts_.role.standalone()->Start());
   else
     parts_.shard.clock().Lead();
   parts_.shard.EndIteration();  // lets the log reserve space for the first writes

@@ -14,8 +14,8 @@
 
 namespace cloakroom {
 
-/// Persists a shard's lineage, and the role that a failover has given the node, in one file. The
-/// values in memory change only after the file is durable.
+/// Persists a shard's lineage and the node's FailoverRole in one file. The values in memory change
+/// only after the file is durable.
 ///
 /// The lineage describes the log and snapshot files. Without those it is not stored, and the
 /// directory need not be writable. A role is always stored.

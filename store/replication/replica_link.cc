@@ -102,8 +102,11 @@ bool ReplicaLink::Step(int64_t slice_us) {
   if (session_ != nullptr && !reading_ && !lost_ && has_capacity) ResumeReading();
   if (online() && !gives_up_) {
     if (!was_online) Log(LogLevel::kNotice, "In sync with the primary");
-    if (target_.newest().sequence >= session_->primary_newest())
+    if (target_.newest().sequence >= session_->primary_newest()) {
       caught_up_us_ = std::max(caught_up_us_, last_contact_us_ - session_->behind_ms() * 1000);
+      if (const std::optional<TimeMs> lost_ms = session_->lost_ms())
+        in_sync_us_ = last_contact_us_ - *lost_ms * 1000;
+    }
   }
   if (more) return true;
   if (lost_) {

@@ -76,6 +76,9 @@ class ReplicaLink final : public StreamEvents {
   /// When this node last had all of the primary's records, which bounds the staleness of reads.
   /// With chained replication, this refers to the upstream primary.
   [[nodiscard]] int64_t caught_up_us() const { return caught_up_us_; }
+  /// When this node last had received all records of the primary at the top of its chain. Unlike
+  /// caught_up_us, it leaves out the delays of other replicas. No value: never on this link.
+  [[nodiscard]] std::optional<int64_t> in_sync_us() const { return in_sync_us_; }
   /// A time, by the boot clock, before which this node has every write of its cluster's shard, or
   /// 0. Unlike caught_up_us, it is not misled by delayed messages or by a replaced primary.
   [[nodiscard]] int64_t ConfirmedUs() const;
@@ -122,6 +125,7 @@ class ReplicaLink final : public StreamEvents {
   int64_t down_since_us_ = 0;
   int64_t up_since_us_ = 0;
   int64_t caught_up_us_ = 0;
+  std::optional<int64_t> in_sync_us_;
   std::string last_error_;
   bool fails_again_ = false;  // the last two connects have failed in the same way
   End last_end_ = End::kBroken;

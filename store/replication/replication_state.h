@@ -11,8 +11,8 @@
 
 namespace cloakroom {
 
-/// The role that a planned failover gave a node. It survives restarts until the configuration
-/// changes or the operator assigns another role.
+/// The role that a promotion or a planned failover gave a node. It survives restarts until the
+/// configuration changes or the operator assigns another role.
 struct FailoverRole {
   std::optional<PeerAddress> configured;  // the primary that the configuration names
   /// The replica that was asked to take over. No value if this node is a primary.

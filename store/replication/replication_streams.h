@@ -71,6 +71,8 @@ class ReplicationStreams final : public StreamSource {
   void set_options(const Options& options) { options_ = options; }
   /// Sets this node's own lag while it follows another node. Heartbeats pass it on.
   void set_behind_ms(TimeMs behind_ms) { behind_ms_ = behind_ms; }
+  /// Sets StreamSource::lost_ms, which heartbeats pass on too.
+  void set_lost_ms(TimeMs lost_ms) { lost_ms_ = lost_ms; }
   /// In a cluster, `holds_lease` returns whether this node holds the primary's lease.
   void SetLease(std::function<bool()> holds_lease) { holds_lease_ = std::move(holds_lease); }
   /// Adopts a replica's connection. `received` is the input already read from it.
@@ -117,6 +119,7 @@ class ReplicationStreams final : public StreamSource {
   [[nodiscard]] const OpLog& log() const override { return shard_.log(); }
   [[nodiscard]] TimeMs now() const override { return shard_.now(); }
   [[nodiscard]] TimeMs behind_ms() const override { return shard_.following() ? behind_ms_ : 0; }
+  [[nodiscard]] TimeMs lost_ms() const override { return shard_.following() ? lost_ms_ : 0; }
   [[nodiscard]] std::optional<bool> HoldsLease() const override {
     return holds_lease_ ? std::optional(holds_lease_()) : std::nullopt;
   }
@@ -153,6 +156,7 @@ class ReplicationStreams final : public StreamSource {
   Events events_;
   Options options_;
   TimeMs behind_ms_ = 0;
+  TimeMs lost_ms_ = 0;
   std::function<bool()> holds_lease_;
   std::list<std::unique_ptr<ReplicaStream>> streams_;
   std::vector<uint64_t> applied_;  // scratch space for RecordAcks

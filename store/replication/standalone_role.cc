@@ -30,31 +30,41 @@ StandaloneRole::~StandaloneRole() { replication_.SetDirector(nullptr); }
 
 // Choosing the role at startup
 
-Result<void> StandaloneRole::Start(const std::optional<PeerAddress>& primary) {
+void StandaloneRole::Configure(const std::optional<PeerAddress>& primary) {
   configured_ = primary;
+  // Start reports an unreadable file.
+  const std::optional<ReplicationState> stored = lineage_.Read().value_or(std::nullopt);
+  if (stored && stored->role && !stored->role->successor && stored->role->configured == primary)
+    events_.role_changed(nullptr);
+}
+
+Result<void> StandaloneRole::Start() {
   TRY_VOID(Load());
+  if (replication_.primary_link() != nullptr) return {};  // REPLICAOF came during loading
   if (const std::optional<FailoverRole>& kept = lineage_.role())
     TRY_VOID(ResumeRole(*kept));
-  else if (primary)
-    Follow(*primary);
+  else if (configured_)
+    Follow(*configured_);
   else
     TRY_VOID(BeginAsPrimary());
   if (!shard_.following()) shard_.clock().Lead();
   return {};
 }
 
-/// Loads the replication state saved by the previous process. A role assigned by a failover
-/// overrides the configuration, unless the configuration has changed since.
+/// Loads the replication state saved by the previous process. A saved role overrides the
+/// configuration, unless the configuration has changed since, or REPLICAOF came during loading.
 Result<void> StandaloneRole::Load() {
   TRY(const std::optional<ReplicationState> stored, lineage_.Read());
+  const bool follows = replication_.primary_link() != nullptr;
   bool outdated = false;
   bool asks = false;
   if (stored && stored->role) {
     const FailoverRole& kept = *stored->role;
     const Persistence& persistence = *replication_.persistence();
-    // Ignore the saved role after a restore, because the operator wants the node to serve that
+    // Do not follow a successor after a restore, because the operator wants the node to serve that
     // data.
-    outdated = persistence.state_given() || kept.configured != configured_;
+    outdated =
+        follows || kept.configured != configured_ || (kept.successor && persistence.state_given());
     // Without a log, the data files do not identify their history. Keep the saved lineage anyway,
     // because the replica that was asked to take over must recognize this node.
     asks = !outdated && kept.successor && !kept.taken && !persistence.options().log;
@@ -62,7 +72,8 @@ Result<void> StandaloneRole::Load() {
   const bool known = lineage_.Resume(stored, asks);
   if (outdated || InjectBug(Bug::kForgetsHandOver)) TRY_VOID(lineage_.SetRole(std::nullopt));
   const std::optional<FailoverRole>& kept = lineage_.role();
-  return replication_.delay().Resume(known, (kept ? kept->successor : configured_).has_value());
+  return replication_.delay().Resume(known,
+                                     follows || (kept ? kept->successor : configured_).has_value());
 }
 
 /// Resumes the role that the node had before the restart.
@@ -78,11 +89,19 @@ Result<void> StandaloneRole::ResumeRole(FailoverRole kept) {
     events_.role_changed(&*successor);
     return {};
   }
-  Log(LogLevel::kWarning,
-      "A failover has made this node a primary, which overrides the configuration. Use REPLICAOF "
-      "to change the role");
+  LogOverride();
   events_.role_changed(nullptr);
   return BeginAsPrimary();
+}
+
+/// Says that this primary's saved role overrides the configuration, if it does.
+void StandaloneRole::LogOverride() const {
+  if (!lineage_.role() || !configured_) return;
+  Log(LogLevel::kWarning,
+      "This node was promoted, so it stays a primary across restarts, although its configuration "
+      "has 'replicaof {0} {1}'. To make it follow again, run REPLICAOF {0} {1}, which replaces its "
+      "data. Otherwise remove that option",
+      configured_->host, configured_->port);
 }
 
 Result<void> StandaloneRole::AskAgain(const PeerAddress& successor, FailoverRole kept) {
@@ -118,6 +137,8 @@ Result<void> StandaloneRole::RecordConfigured(const std::optional<PeerAddress>& 
   configured_ = primary;
   std::optional<FailoverRole> kept = lineage_.role();
   if (!kept) return {};
+  if (!kept->successor)
+    return lineage_.SetRole(replication_.is_replica() ? std::nullopt : PrimaryRole());
   kept->configured = primary;
   return lineage_.SetRole(std::move(kept));
 }
@@ -132,6 +153,21 @@ void StandaloneRole::Follow(const PeerAddress& primary) {
           "Cannot save the role, so a restart would restore the previous one: {}",
           ended.error().message);
   BeginAsReplica(primary);
+}
+
+Result<void> StandaloneRole::Promote() {
+  const Persistence* const persistence = replication_.persistence();
+  if (persistence == nullptr || persistence->options().keeps()) return PromoteAs(PrimaryRole());
+  // A node without persistence may have a read-only or shared directory. That must not prevent the
+  // replacement of a dead primary.
+  const Result<void> promoted = PromoteAs(PrimaryRole());
+  if (promoted) return {};
+  TRY_VOID(PromoteAs(std::nullopt));
+  Log(LogLevel::kWarning,
+      "Cannot save the role, so remove replicaof from the configuration, or a restart makes this "
+      "node a replica again: {}",
+      promoted.error().message);
+  return {};
 }
 
 /// Promotes this replica to primary, and saves `role` for the next startup.
@@ -159,6 +195,7 @@ Result<void> StandaloneRole::PromoteAs(const std::optional<FailoverRole>& role) 
   Log(LogLevel::kNotice,
       "Promoted to primary in epoch {}, starting at record {} with history id {}", epoch, first,
       HistoryText(lineage_.get().newest().history));
+  LogOverride();
   return {};
 }
 
@@ -186,8 +223,8 @@ Result<void> StandaloneRole::AbortFailover() {
   return PromoteAs(PrimaryRole());
 }
 
-/// Returns the role to save after a failover promotes this node. Nothing needs saving if the
-/// configuration already makes it a primary.
+/// Returns the role to save when this node is promoted. Nothing needs saving if the configuration
+/// already makes it a primary.
 std::optional<FailoverRole> StandaloneRole::PrimaryRole() const {
   if (!configured_) return std::nullopt;
   FailoverRole role;

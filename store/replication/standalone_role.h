@@ -27,7 +27,8 @@ class StandaloneRole final : private RoleDirector, private Failover::Node {
     /// The first call caps the wait at Failover::kSettleUs. Polled every iteration until it returns
     /// true or the failover ends.
     std::function<bool()> settled;
-    /// A failover has made this node a replica of `primary`, or a primary (nullptr).
+    /// A failover or the saved role has made this node a replica of `primary`, or a primary
+    /// (nullptr).
     std::function<void(const PeerAddress* primary)> role_changed;
   };
 
@@ -37,20 +38,24 @@ class StandaloneRole final : private RoleDirector, private Failover::Node {
   StandaloneRole(const StandaloneRole&) = delete;
   StandaloneRole& operator=(const StandaloneRole&) = delete;
 
-  /// Starts as a replica of `primary`, or as a primary, unless a failover has changed the role
-  /// since the configuration was written. A primary starts a new history, because it may have lost
-  /// records that replicas have. The state must be loaded. Fails on disk errors.
-  [[nodiscard]] Result<void> Start(const std::optional<PeerAddress>& primary);
-  /// Records that the configuration was rewritten and now names `primary`. Fails on disk errors.
+  /// Sets the primary that the configuration names. Call it before the state is loaded. If a saved
+  /// promotion overrides it, Events::role_changed says so at once.
+  void Configure(const std::optional<PeerAddress>& primary);
+  /// Starts in the configured role, unless a promotion or failover has changed the role since the
+  /// configuration was written. A primary starts a new history, because it may have lost records
+  /// that replicas have. The state must be loaded. Fails on disk errors.
+  [[nodiscard]] Result<void> Start();
+  /// Records that the configuration has changed and now names `primary`. Fails on disk errors.
   [[nodiscard]] Result<void> RecordConfigured(const std::optional<PeerAddress>& primary);
 
   /// REPLICAOF host port. Data that the new primary lacks is saved to disk.
   ///   precondition  the role is not kHandingOver
   void Follow(const PeerAddress& primary);
-  /// REPLICAOF NO ONE: makes this node a primary with a new epoch and history.
+  /// REPLICAOF NO ONE: makes this node a primary with a new epoch and history. It stays one after a
+  /// restart.
   ///   errors  disk errors, which change nothing
   ///           kInvalid  there are delayed records: use PromoteAt
-  [[nodiscard]] Result<void> Promote() { return PromoteAs(std::nullopt); }
+  [[nodiscard]] Result<void> Promote();
   /// Applies the delayed records up to `point`, then promotes this node. Later records are moved to
   /// a separate directory.
   ///   returns  false if it continues in the background and ends with Events::promoted
@@ -101,6 +106,7 @@ class StandaloneRole final : private RoleDirector, private Failover::Node {
   void BeginAsReplica(const PeerAddress& primary);
   [[nodiscard]] Result<void> PromoteAs(const std::optional<FailoverRole>& role);
   [[nodiscard]] std::optional<FailoverRole> PrimaryRole() const;
+  void LogOverride() const;
 
   Shard& shard_;
   Replication& replication_;

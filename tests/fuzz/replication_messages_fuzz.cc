@@ -43,6 +43,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       break;
     case 3:
       static_cast<void>(DecodeWelcome(input));
+      static_cast<void>(DecodeLost(input));
       break;
     case 4:
       static_cast<void>(DecodeTakeOver(input));

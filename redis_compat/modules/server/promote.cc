@@ -7,6 +7,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/events/audit_log.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/server/promotion_reply.h"
 #include "store/base/log.h"
 #include "store/snapshot/recover_until.h"
 
@@ -40,6 +41,7 @@ Result<void> Promote(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PromotionPoint point, ReadPoint(args, status));
   if (status.failover != FailoverState::kNone)
     return Fail(Code::kInvalid, "PROMOTE not allowed while failing over.");
+  HoldPromotionReply(ctx);
   if (!status.is_replica)
     return asked ? reply.Ok() : Fail(Code::kInvalid, "This server is a primary already");
   if (status.promoting) {

@@ -9,6 +9,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/server/promotion_reply.h"
 #include "redis_compat/routing/merge.h"
 #include "store/base/text/host_name.h"
 
@@ -31,7 +32,9 @@ Result<void> ReplicaOf(CommandContext& ctx, Args args, Reply& reply) {
   if (fails_over && !before.is_replica)
     return Fail(Code::kInvalid, "REPLICAOF not allowed while failing over.");
   if (args.Is(1, "NO") && args.Is(2, "ONE")) {
-    if (before.is_replica) TRY_VOID(SetPrimary(ctx, "", 0));
+    if (!before.is_replica) return reply.Ok();
+    TRY_VOID(SetPrimary(ctx, "", 0));
+    HoldPromotionReply(ctx);
     return reply.Ok();
   }
   TRY(const int64_t port, args.Integer(2, "Invalid master port"));

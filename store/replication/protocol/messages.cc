@@ -181,6 +181,19 @@ Result<Heartbeat> DecodeHeartbeat(std::string_view payload) {
   return heartbeat;
 }
 
+void AppendLost(std::string& out, TimeMs lost_ms) {
+  const size_t start = OpenMessage(out, MessageKind::kLost);
+  AppendVarint(out, static_cast<uint64_t>(lost_ms));
+  CloseMessage(out, start);
+}
+
+Result<TimeMs> DecodeLost(std::string_view payload) {
+  ByteReader in(payload);
+  const auto lost_ms = static_cast<TimeMs>(std::min(in.Varint(), kBehindMaxMs));
+  if (!in.ok()) return Malformed("report of a lost primary");
+  return lost_ms;
+}
+
 void AppendPublish(std::string& out, const Publish& publish) {
   const size_t start = OpenMessage(out, MessageKind::kPublish);
   AppendVarint(out, publish.sharded ? 1 : 0);

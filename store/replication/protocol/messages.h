@@ -35,6 +35,7 @@ enum class MessageKind : uint8_t {
   kPublish = 21,
   kDenied = 22,
   kTakesOver = 23,  // accepts kTakeOver; the exchange continues as after kHello
+  kLost = 24,       // for how long the sender of the next heartbeat has lost its own primary
 };
 
 /// The request that a replica become the primary.
@@ -108,6 +109,8 @@ void AppendAck(std::string& out, const Ack& ack);
 /// Appends a Welcome. `kind` is kContinue or kFullSync.
 void AppendWelcome(std::string& out, MessageKind kind, const Welcome& welcome);
 void AppendHeartbeat(std::string& out, const Heartbeat& heartbeat);
+/// Appends a kLost. A heartbeat without one has lost its primary for Heartbeat::behind_ms.
+void AppendLost(std::string& out, TimeMs lost_ms);
 void AppendPublish(std::string& out, const Publish& publish);
 /// Appends a record. Copies the ops once and computes a checksum.
 void AppendRecord(std::string& out, const RecordHeader& header, std::string_view ops);
@@ -118,6 +121,7 @@ void AppendRecord(std::string& out, const RecordHeader& header, std::string_view
 [[nodiscard]] Result<Ack> DecodeAck(std::string_view payload);
 [[nodiscard]] Result<Welcome> DecodeWelcome(std::string_view payload);
 [[nodiscard]] Result<Heartbeat> DecodeHeartbeat(std::string_view payload);
+[[nodiscard]] Result<TimeMs> DecodeLost(std::string_view payload);
 [[nodiscard]] Result<Publish> DecodePublish(std::string_view payload);
 struct Record {
   RecordHeader header;

@@ -142,6 +142,7 @@ void PrimaryStream::AppendHeartbeat(std::string& out) {
                       offsets.After(offsets_sent_), source_.last_backup_ms()};
   if (const std::optional<bool> holds_lease = source_.HoldsLease())
     heartbeat.echo_us = *holds_lease ? ack_.sent_us : 0;
+  if (source_.lost_ms() != heartbeat.behind_ms) AppendLost(out, source_.lost_ms());
   cloakroom::AppendHeartbeat(out, heartbeat);
   offsets_sent_ = offsets.newest_since();
 }

@@ -28,6 +28,9 @@ class StreamSource {
   [[nodiscard]] virtual TimeMs now() const = 0;
   /// This node's own lag, if it follows another node.
   [[nodiscard]] virtual TimeMs behind_ms() const = 0;
+  /// For how long this node has lost its primary, if it follows one. Unlike behind_ms(), this
+  /// leaves out replica-apply-delay, and includes the time before the current link.
+  [[nodiscard]] virtual TimeMs lost_ms() const { return behind_ms(); }
   /// Whether this node holds the primary's lease. No value: it is not in a cluster.
   [[nodiscard]] virtual std::optional<bool> HoldsLease() const { return std::nullopt; }
   [[nodiscard]] virtual const WallOffsets& offsets() const = 0;

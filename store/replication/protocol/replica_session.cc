@@ -101,6 +101,7 @@ Result<void> ReplicaSession::Take(const Message& message) {
       TRY(const Heartbeat heartbeat, DecodeHeartbeat(message.payload));
       primary_newest_ = std::max(primary_newest_, heartbeat.newest);
       behind_ms_ = heartbeat.behind_ms;
+      lost_ms_ = std::exchange(next_lost_ms_, std::nullopt).value_or(heartbeat.behind_ms);
       // A primary without its lease may have been replaced by one with newer records.
       if (state_ == State::kRecords && heartbeat.newest <= target_.newest().sequence &&
           heartbeat.echo_us != 0)
@@ -108,6 +109,10 @@ Result<void> ReplicaSession::Take(const Message& message) {
       TakeEcho(heartbeat);
       target_.OnLastBackup(heartbeat.last_backup_ms);
       if (state_ >= State::kSnapshot) target_.OnPrimaryTime(heartbeat.now_ms, heartbeat.offsets);
+      return {};
+    }
+    case MessageKind::kLost: {
+      TRY(next_lost_ms_, DecodeLost(message.payload));
       return {};
     }
     case MessageKind::kPublish: {

@@ -81,6 +81,8 @@ class ReplicaSession {
   [[nodiscard]] bool is_redis() const { return is_redis_; }
   /// The peer's own lag, if it follows another node.
   [[nodiscard]] TimeMs behind_ms() const { return behind_ms_; }
+  /// For how long the peer had lost its own primary at its last heartbeat, if one has arrived.
+  [[nodiscard]] std::optional<TimeMs> lost_ms() const { return lost_ms_; }
   /// The newest record that the primary has reported.
   [[nodiscard]] uint64_t primary_newest() const { return primary_newest_; }
   /// The time of the last heartbeat at which this replica had all of the primary's records, or 0.
@@ -110,6 +112,8 @@ class ReplicaSession {
   std::unique_ptr<SnapshotStream> snapshot_;
   uint64_t primary_newest_ = 0;
   TimeMs behind_ms_ = 0;
+  std::optional<TimeMs> lost_ms_;
+  std::optional<TimeMs> next_lost_ms_;  // from a kLost whose heartbeat has yet to arrive
   TimeMs complete_ms_ = 0;
   std::optional<int64_t> confirmed_us_ = 0;
   int64_t echo_us_ = 0;       // an echo that has overtaken its records, or 0

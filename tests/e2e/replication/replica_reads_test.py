@@ -2,10 +2,11 @@
 """What replicas answer to reads: deadlines hold there too, and what is too old may be refused."""
 
 import signal
+import time
 import unittest
 
 import servers
-from on_disk import wait_for
+from on_disk import kill, wait_for
 from replicas import Relay, ReplicaCase, info
 from resp import ReplyError
 from slow import slow
@@ -95,6 +96,77 @@ class ReplicaReadsTest(ReplicaCase):
         wait_for(lambda: replica.raw("GET", "a").startswith(b"-STALE"))
         redis.process.send_signal(signal.SIGCONT)
         wait_for(lambda: not self.refused(replica, "GET", "a"))
+
+
+class LostPrimaryTest(ReplicaCase):
+    @staticmethod
+    def lost(client):
+        return client.raw("SESSION.LIST", "web", "ana").startswith(b"-MASTERDOWN This replica")
+
+    def replica_of(self, port, *arguments):
+        server, client = self.start("--replicaof", f"127.0.0.1 {port}", *arguments)
+        wait_for(lambda: not self.refused(client, "SESSION.LIST", "web", "ana"))
+        return server, client
+
+    def test_replicas_that_are_cut_off_refuse_sessions_until_they_have_the_logout(self):
+        server, primary = self.start()
+        token = primary.call("SESSION.CREATE", "web", "ana")[1]
+        primary.call("SET", "a", 1)
+        relay = Relay(server.port)
+        self.addCleanup(relay.close)
+        middle, replica = self.replica_of(relay.port)
+        _, last = self.replica_of(middle.port)
+        relay.stall()
+        primary.call("SESSION.DESTROY", token)
+        for client in (replica, last):
+            wait_for(lambda: self.lost(client), 5)
+            self.assertEqual(info(client)["master_link_status"], "up")
+            self.assertEqual(client.call("GET", "a"), b"1")
+            for command in ("EVAL", "EVAL_RO"):
+                with self.assertRaisesRegex(ReplyError, "MASTERDOWN .* may lack logouts"):
+                    client.call(command, "return redis.call('SESSION.GET', KEYS[1])", 1, token)
+        relay.passes.set()
+        for client in (replica, last):
+            wait_for(lambda: not self.lost(client))
+            self.assertIsNone(client.call("SESSION.GET", token))
+
+    def test_a_restart_gains_a_replica_no_time(self):
+        server, primary = self.start()
+        middle, replica = self.replica_of(server.port)
+        token = primary.call("SESSION.CREATE", "web", "ana")[1]
+        primary.call("SET", "a", 1)
+        self.wait_level(primary, replica)
+        middle.stop()
+        kill(server)
+        middle, replica = self.start("--replicaof", f"127.0.0.1 {server.port}",
+                                     folder=middle.folder)
+        _, last = self.start("--replicaof", f"127.0.0.1 {middle.port}")
+        self.wait_level(replica, last)
+        for client in (replica, last):
+            self.assertTrue(self.lost(client))
+            self.assertEqual(client.call("GET", "a"), b"1")
+        replica.call("REPLICAOF", "NO", "ONE")
+        self.assertIn(b"ana", replica.call("SESSION.GET", token))
+        wait_for(lambda: not self.lost(last))
+
+    @slow
+    def test_idle_primaries_and_delays_cause_no_refusal(self):
+        server, primary = self.start()
+        delayed, late = self.replica_of(server.port, "--replica-apply-delay", 3600)
+        redis = self.enterContext(servers.redis(
+            "--repl-diskless-sync-delay", 0, "--repl-ping-replica-period", 3600,
+            "--rename-command", "INFO", ""))
+        of_redis, copy = self.replica_of(redis.port)
+        clients = [late, copy, *(self.replica_of(each.port)[1]
+                                 for each in (server, delayed, of_redis))]
+        primary.call("SET", "a", 1)
+        until = time.monotonic() + 14  # beyond the time for which a Redis's pings are trusted
+        wait_for(lambda: any(map(self.lost, clients)) or time.monotonic() > until)
+        self.assertEqual([self.lost(client) for client in clients], [False] * 5)
+        for each in (server, redis):
+            each.process.send_signal(signal.SIGSTOP)
+            self.addCleanup(each.process.send_signal, signal.SIGCONT)
+        wait_for(lambda: all(map(self.lost, clients)), 5)
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@ from on_disk import wait_for
 from replicas import ReplicaCase, info
 from resp import Connection, ReplyError
 from sentinels import Watched
+from slow import slow
 
 
 def transaction(client: Connection, *commands: str) -> list[object]:
@@ -92,6 +93,22 @@ class RealSentinel(unittest.TestCase):
 
     def test_sentinel_replaces_a_dead_primary_which_rejoins_as_replica(self) -> None:
         self.lose_the_primary(Watched(self, password="secret"))
+
+    @slow
+    def test_roles_from_sentinel_failovers_survive_restarts(self) -> None:
+        for files in (True, False):
+            with self.subTest(files=files):
+                watched = Watched(self, files=files)
+                for turn in range(2):
+                    old = watched.primary()
+                    new = watched.hand_over()
+                    watched.wait_follows(old, new)
+                    watched.call(new, "SET", "turn", turn)
+                    new = watched.restart(new)
+                    wait_for(lambda: "Ready to accept connections" in new.log())
+                    self.assertEqual(watched.call(new, "INFO")["role"], "master")
+                    self.assertEqual(watched.call(new, "GET", "turn"), b"%d" % turn)
+                    watched.wait_follows(watched.restart(old), new)
 
     @unittest.skipUnless(peers.programs(), "needs Redis 8 or Valkey 9 in CLOAKROOM_PEERS")
     def test_sentinels_of_newer_redis_and_valkey_perform_failovers(self) -> None:

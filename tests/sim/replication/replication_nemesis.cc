@@ -203,7 +203,7 @@ void ReplicationSimulator::Promote(Node& node) {
     return Trace("first it applies what it has held back");
   }
   node.follows.reset();
-  Configure(node);
+  if (Chance(50)) Configure(node);
   ++result_.counts.promotions;
   result_.counts.second_primaries += second ? 1 : 0;
   result_.counts.given_up += syncing ? 1 : 0;

@@ -80,6 +80,21 @@ TEST_F(LagProbeTest, ReplicationLagReliesOnPingsIfThePrimaryOffsetIsUnknown) {
   }
 }
 
+// A replica reads sessions only while it has contact, so an idle Redis must not look lost.
+TEST_F(LagProbeTest, ContactLastsAsLongAsTheRedisAnswers) {
+  EXPECT_EQ(probe.contact_us(), std::nullopt);
+  const auto silence_ms_after = [this](TimeMs span_ms, const std::string& info) {
+    LagAfter(span_ms, info);
+    return (clock.MonotonicUs() - probe.contact_us().value_or(0)) / 1000;
+  };
+  EXPECT_LT(silence_ms_after(30'000, Info(100, "slave")), kHealthyMs);
+  EXPECT_GE(silence_ms_after(3000, Info(100, "slave\r\nmaster_link_status:down")), 2900);
+  EXPECT_GE(silence_ms_after(1000, ""), 3900);
+  EXPECT_LT(silence_ms_after(30'000, "-NOPERM no\r\n"), kHealthyMs);
+  link.up = false;
+  EXPECT_GE(silence_ms_after(3000, Info(100)), 3000);
+}
+
 TEST_F(LagProbeTest, ReplicationLagGrowsIfTheSourceHasLostItsOwnPrimary) {
   EXPECT_EQ(LagAfter(3000, Info(100, "slave\r\nmaster_link_status:down")), 3000);
 }

@@ -1,5 +1,9 @@
 // A server and its replicas, or the Redis that it follows. The test plays the others.
 
+#include <cstdlib>
+#include <limits>
+#include <optional>
+
 #include "redis_compat/server/slide_batching.h"
 #include "store/replication/protocol/messages.h"
 #include "tests/unit/redis_compat/server/server_fixture.h"
@@ -136,6 +140,109 @@ TEST_F(ServerReplicationTest, AReadSeesTheRecordsThatArriveInTheSamePoll) {
   AppendRecord(bytes, {.sequence = last + 1, .epoch = 1, .time_ms = shard.now()}, batch.bytes());
   primary->Send(bytes);
   EXPECT_EQ(Ask(Connect(), "GET colour\r\n"), "$5\r\ngreen\r\n");
+}
+
+class LostPrimaryTest : public ServerReplicationTest {
+ protected:
+  LostPrimaryTest() {
+    Start({{"replicaof", "10.0.0.1 7000"}});
+    client = Connect();
+  }
+
+  /// Accepts the replica's connection. `missed` is the number of records that it lacks.
+  void Accept(uint64_t missed = 0) {
+    primary = network.LetConnect();
+    Ask(primary, "+OK\r\n");
+    const uint64_t last = shard.newest().sequence;
+    std::string bytes;
+    AppendWelcome(
+        bytes, MessageKind::kContinue,
+        {kProtocolVersion, std::string(40, 'a'), replication->lineage(), last, last + missed});
+    Ask(primary, bytes);
+  }
+  void SendHeartbeat(TimeMs behind_ms = 0, std::optional<TimeMs> lost_ms = std::nullopt) {
+    std::string bytes;
+    if (lost_ms) AppendLost(bytes, *lost_ms);
+    AppendHeartbeat(
+        bytes, {.newest = shard.newest().sequence, .now_ms = shard.now(), .behind_ms = behind_ms});
+    Ask(primary, bytes);
+  }
+  void SendRecord() {
+    std::string bytes;
+    AppendRecord(bytes,
+                 {.sequence = shard.newest().sequence + 1, .epoch = 1, .time_ms = shard.now()}, "");
+    Ask(primary, bytes);
+  }
+  bool Refuses(const std::string& request) {
+    return Ask(client, request + "\r\n").find("MASTERDOWN This replica") != std::string::npos;
+  }
+
+  const std::string token = "JDqhLwmGSItipfuNupt0gwl000000000001";
+  const std::string read = "SESSION.GET " + token;
+  SimPeerPtr client;
+  SimPeerPtr primary;
+};
+
+TEST_F(LostPrimaryTest, SessionsAreRefusedAfterThreeSecondsOfSilence) {
+  Accept();
+  for (int i = 0; i < 10; ++i) {
+    SendHeartbeat();
+    network.Pass(2900);
+    EXPECT_FALSE(Refuses(read));
+  }
+  network.Pass(100);
+  EXPECT_TRUE(Refuses(read));
+  SendHeartbeat();
+  EXPECT_FALSE(Refuses(read));
+}
+
+// A new session command that only reads must be refused too, unless it is added here.
+TEST_F(LostPrimaryTest, AllReadsOfSessionsAreRefusedButNoOthers) {
+  for (const auto& command : registry.commands()) {
+    const CommandSpec& spec = *command->spec;
+    if ((spec.flags & kReadonly) == 0) continue;
+    std::string request(spec.name);
+    for (int i = 1; i < std::abs(spec.arity); ++i) request += " 0";
+    const bool counts = spec.name == "session.stats" || spec.name == "session.namespaces";
+    EXPECT_EQ(Refuses(request), spec.name.starts_with("session.") && !counts) << spec.name;
+  }
+  EXPECT_FALSE(Refuses("SESSION.POLICY web"));
+}
+
+TEST_F(LostPrimaryTest, NoTransactionOrLagLimitGetsAroundIt) {
+  Accept();
+  SendHeartbeat();
+  EXPECT_EQ(Ask(client, "CLIENT MAX-LAG 0\r\nMULTI\r\n" + read + "\r\n"),
+            "+OK\r\n+OK\r\n+QUEUED\r\n");
+  network.Pass(3000);
+  EXPECT_TRUE(Refuses("EXEC"));
+  EXPECT_EQ(Ask(client, "MULTI\r\nGET k\r\nEXEC\r\n"), "+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n");
+  EXPECT_TRUE(Refuses("REPLICAOF 10.0.0.2 7000\r\n" + read)) << "a new link gains no time";
+  EXPECT_FALSE(Refuses("REPLICAOF NO ONE\r\n" + read));
+}
+
+TEST_F(LostPrimaryTest, ReadsBeginOnceTheReplicaHasCaughtUp) {
+  EXPECT_TRUE(Refuses(read)) << "data from before the start may be of any age";
+  Accept(2);
+  SendHeartbeat();
+  SendRecord();
+  EXPECT_TRUE(Refuses(read));
+  SendRecord();
+  EXPECT_FALSE(Refuses(read));
+}
+
+TEST_F(LostPrimaryTest, AChainedReplicaCountsFromTheLossAtTheTop) {
+  Accept();
+  EXPECT_TRUE(Refuses(read)) << "the first heartbeat tells whether the peer has a primary";
+  SendHeartbeat(2000);  // as 0.7.0 sends it
+  EXPECT_FALSE(Refuses(read));
+  SendHeartbeat(3000);
+  SendRecord();
+  EXPECT_TRUE(Refuses(read));
+  SendHeartbeat(3'600'000, 50);  // the peer is a delayed replica
+  EXPECT_FALSE(Refuses(read));
+  SendHeartbeat(50, std::numeric_limits<TimeMs>::max());  // the peer has just restarted
+  EXPECT_TRUE(Refuses(read));
 }
 
 }  // namespace
