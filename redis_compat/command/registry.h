@@ -193,7 +193,7 @@ struct CommandSpec {
   Footprint (*footprint)(Args args, const FootprintContext& context) = nullptr;
   /// Set if the command can log a user in. Returns nullopt if this call is invalid, or no login.
   std::optional<LoginArgs> (*login)(Args args) = nullptr;
-  /// Set if the command can end a login. Whether this call is meant to, which admits it on a full
+  /// Set if the command can be part of a logout. Whether this call is, which admits it on a full
   /// disk. `args` must fit the arity.
   bool (*logs_out)(Args args) = nullptr;
 

@@ -63,10 +63,10 @@ std::optional<LoginArgs> LoginIn(Args args) {
   return login;
 }
 
-template <typename Arguments>
-bool HasLogoutOption(Args args) {
+template <typename Arguments, typename Flag>
+bool HasFlag(Args args) {
   const auto options = Arguments::Parse(args);
-  return options && options->logout;
+  return options && (*options).*Flag::kMember;
 }
 
 bool RemembersForNoTime(Args args) { return args[2] == "0"; }
@@ -199,7 +199,7 @@ constexpr CommandSpec kSession[] = {
         "Changes a session's fields, metadata or timeouts; LOGOUT logs its user out",
         Limited<SessionSet>)
         .With(SessionSetFootprint)
-        .LogsOut(HasLogoutOption<opt::SessionSet>),
+        .LogsOut(HasFlag<opt::SessionSet, opt::Logout>),
     TokenRow<opt::SessionIncr>("session.incr", -4, kGrow, kFirstKey,
                                "Increments an integer field of a session", Limited<SessionIncr>),
     TokenRow<opt::SessionTouch>(
@@ -222,6 +222,7 @@ constexpr CommandSpec kSession[] = {
               Limited<SessionProve>, ByDeviceId(kReadRouting)),
           "0.4.0"),
     // These run when memory is full too. They add little to a session, and RESUME empties it.
+    // With PEEK, RESUME identifies the device that is about to log out.
     Newer(TokenRow<opt::SessionRemember>(
               "session.remember", -3, kEnd, kFirstKey,
               "Returns a secret that can resume a session after its token is lost or has timed out",
@@ -231,7 +232,8 @@ constexpr CommandSpec kSession[] = {
     Newer(SessionRow<opt::SessionResume>(
               "session.resume", -3, kEnd | kUserSessions | kNoScript | kNoMulti, kSecond,
               "Gives a remembered session a new token, and deletes its fields",
-              Limited<SessionResume>, ByDeviceId(kReadRouting)),
+              Limited<SessionResume>, ByDeviceId(kReadRouting))
+              .LogsOut(HasFlag<opt::SessionResume, opt::Peek>),
           "0.6.0"),
     Newer(SessionRow<opt::SessionForget>("session.forget", -3,
                                          kEnd | kUserSessions | kNoScript | kNoMulti, kSecond,
@@ -248,7 +250,7 @@ constexpr CommandSpec kSession[] = {
                                      "Creates, changes or extends the session of a framework's id",
                                      Limited<SessionSave>)
               .With(SessionSaveFootprint)
-              .LogsOut(HasLogoutOption<opt::SessionSave>),
+              .LogsOut(HasFlag<opt::SessionSave, opt::Logout>),
           "0.4.0"),
     SessionRow<opt::SessionList>(
         "session.list", -3, kReadonly | kUserSessions, kSecond,

@@ -20,6 +20,10 @@
 namespace cloakroom {
 namespace {
 
+/// Whether `id` is that of the tombstone which a store leaves at a login: see client/FORMAT.md.
+/// Destroying it ends no login, and must not make the new one wait for fsync.
+bool IsLoginMarker(std::string_view id) { return id.starts_with("~login:"); }
+
 /// Whether the reply includes meta and fields.
 bool WantsData(const opt::SessionGet& options, const SessionView& session) {
   return !options.no_data && (!options.if_newer || session.version > *options.if_newer);
@@ -238,7 +242,9 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   // The namespace of an ended token is unknown. If the command names a namespace, apply its ack
   // policy to all tokens, so that the reply's timing reveals nothing about other applications'
   // tokens.
-  if (options.ns)
+  if (tokens.size() == 1 && IsLoginMarker(args[1]))
+    ApplyAckPolicy(ctx, tokens.front());
+  else if (options.ns)
     WaitUntilFinal(ctx, *options.ns);
   else
     for (const PresentedToken& token : tokens) WaitUntilFinal(ctx, token);

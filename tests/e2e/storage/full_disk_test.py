@@ -163,12 +163,15 @@ class FullDiskTest(InFolder):
             client = self.start("--admin-port", admin_port, folder=mount)
             logouts = prepare_logouts(client)
             staying, queued = (client.call("SESSION.CREATE", "shop", "ana")[1] for _ in range(2))
+            secret = client.call("SESSION.REMEMBER", staying, 3600)[1]
             fill_disk(mount)
             fill_log(client)
+            self.assertEqual(client.call("SESSION.RESUME", "shop", secret, "PEEK")[1], b"ana")
             for words in logouts:
                 client.call(*words)
             for words in (("SESSION.SET", staying, "FIELDS", 1, "LOGOUT", "x"),
                           ("SESSION.SAVE", "web", "a-new-visitor", "LOGOUT"),
+                          ("SESSION.RESUME", "shop", secret),
                           ("SESSION.REMEMBER", staying, 60), ("SESSION.CREATE", "shop", "bo")):
                 self.assert_refused(client, *words)
             client.call("MULTI")

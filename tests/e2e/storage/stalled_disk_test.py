@@ -96,6 +96,7 @@ class OneServerTest(InFolder):
                     token = self.client.call("SESSION.CREATE", "other", "staying")[1]
                     self.client.call("SESSION.ROTATE", token)
                     self.client.call("SESSION.SAVE", "other", token, "LOGOUT")  # a new visitor
+                    self.client.call("SESSION.DESTROY", f"~login:{token}", "NS", "other")
                     self.assertFalse(has_reply(leaving), words)
                 leaving.read()
 
