@@ -146,6 +146,7 @@ class PromotionTest(ReplicaCase):
         self.wait_level(self.primary, client)
         obstacle = pathlib.Path(self.folder, "replication.state.now.tmp")
         obstacle.mkdir()
+        pathlib.Path(self.folder, "replication.state").unlink()  # or its spare would be used
         with self.assertRaisesRegex(ReplyError, "replication.state"):
             client.call(*PROMOTE)
         self.primary.call("SET", "a", 1)
