@@ -117,6 +117,15 @@ Result<bool> UserNames::HasSessions(const std::string& id) {
 
 Result<void> UserNames::CheckIsKnown(const NamedUser& user) {
   if (user.is_found()) return {};
+  if (IsBlocked(user.id).value_or(false)) {
+    // The block may be that of a name which was once taken for an id.
+    TRY(const NamedUser labelled, FindLabel(user));
+    if (!labelled.is_found()) return {};
+    return Fail(Code::kInvalid,
+                "{} is both a blocked id and the label of user {}. Nothing was changed. Give the "
+                "user's id, or add --id",
+                user.name, labelled.id);
+  }
   bool is_denied = user.is_denied;
   std::optional<Error> failure;
   for (const auto has : {&UserNames::HasSessions, &UserNames::HasHistory, &UserNames::IsBlocked}) {

@@ -46,6 +46,7 @@ class UserNames {
   /// Checks that `user` has a session, history, block or record, so that a logout or block of its
   /// id reaches somebody. If the account may not look for them all, see CheckCanBeId.
   ///   errors  kNotFound  the message says what was looked for, and names --id
+  ///           kInvalid  the name is both a blocked id and another user's label
   ///           see Conversation::Ask
   [[nodiscard]] Result<void> CheckIsKnown(const NamedUser& user);
   /// Checks that a name that matches nobody is a plausible id.

@@ -72,6 +72,12 @@ class UnknownUsers(SupportCase):
         # That block was a mistake, and must not hide the user who has the label.
         self.assertEqual(self.result(*BLOCK, "web", EMAIL), {"user": "42", "revoked": 1})
 
+    def test_blocked_id_that_is_also_a_label_is_ambiguous(self) -> None:
+        self.call("SESSION.BLOCK", "web", "ana")
+        self.labelled(42, "ana")
+        for command in (BLOCK, REVOKE):
+            self.assertIn("label of user 42", self.cli(*command, "web", "ana", code=1))
+
     def test_conditions_may_match_nothing(self) -> None:
         self.create("7")
         for ns in ("web", "unknown"):
