@@ -15,6 +15,7 @@ constexpr size_t kWaitingMax = size_t{1} << 20;  // Reading pauses above this ma
 constexpr size_t kStepBytes = size_t{64} << 10;  // bytes processed between clock checks
 constexpr int64_t kAckEachUs = 1'000'000;        // the longest time between two acknowledgements
 constexpr int64_t kAskEchoEachUs = 200'000;      // the same, with Options::asks_for_echoes
+constexpr int64_t kPauseUs = 1'000'000;          // far more than two periods of Housekeep
 constexpr TimeMs kRetrySoonMs = 20;  // the reconnect delay after a stable connection drops
 // The maximum backoff for a replica that keeps disconnecting, for example because its disk is full.
 constexpr TimeMs kBackOffMaxMs = 5000;
@@ -50,7 +51,7 @@ void ReplicaLink::Connected(Result<StreamPtr> stream) {
   stream_->SetEvents(this);
   session_ = std::make_unique<ReplicaSession>(target_, options_.auth, out_);
   last_ack_ = {};
-  last_ack_us_ = up_since_us_ = last_contact_us_;
+  last_ack_us_ = up_since_us_ = listened_us_ = housekept_us_ = last_contact_us_;
   ResumeReading();
   wake_();
 }
@@ -63,6 +64,8 @@ void ReplicaLink::ResumeReading() {
 
 void ReplicaLink::Received(size_t size_bytes) {
   last_contact_us_ = env_.clock.MonotonicUs();
+  // After a pause of this process, the bytes may have been waiting since the pause began.
+  arrived_us_ = last_contact_us_ - listened_us_ > kPauseUs ? listened_us_ : last_contact_us_;
   session_->Receive({space_.data(), size_bytes});
   if (session_->waiting_bytes() > kWaitingMax) {
     reading_ = false;
@@ -105,7 +108,7 @@ bool ReplicaLink::Step(int64_t slice_us) {
     if (target_.newest().sequence >= session_->primary_newest()) {
       caught_up_us_ = std::max(caught_up_us_, last_contact_us_ - session_->behind_ms() * 1000);
       if (const std::optional<TimeMs> lost_ms = session_->lost_ms())
-        in_sync_us_ = last_contact_us_ - *lost_ms * 1000;
+        in_sync_us_ = arrived_us_ - *lost_ms * 1000;
     }
   }
   if (more) return true;
@@ -177,12 +180,13 @@ int64_t ReplicaLink::ConfirmedUs() const {
 }
 
 void ReplicaLink::Housekeep() {
+  listened_us_ = std::exchange(housekept_us_, env_.clock.MonotonicUs());
   const bool waits = connecting_ != nullptr || stream_ != nullptr;
   if (!waits || lost_) return;
   // Do not time out the primary while this node has paused reading.
   if (stream_ != nullptr && !reading_) return;
-  const int64_t listened_us = std::max(last_contact_us_, reads_since_us_);
-  const int64_t since_contact_ms = (env_.clock.MonotonicUs() - listened_us) / 1000;
+  const int64_t since_contact_us = std::max(last_contact_us_, reads_since_us_);
+  const int64_t since_contact_ms = (env_.clock.MonotonicUs() - since_contact_us) / 1000;
   if (since_contact_ms > options_.timeout_ms)
     Lose(fmt::format("nothing was received for {} ms (repl-timeout)", since_contact_ms));
 }

@@ -126,6 +126,9 @@ class ReplicaLink final : public StreamEvents {
   int64_t up_since_us_ = 0;
   int64_t caught_up_us_ = 0;
   std::optional<int64_t> in_sync_us_;
+  int64_t housekept_us_ = 0;  // the last call of Housekeep
+  int64_t listened_us_ = 0;   // the call before it; the socket has been polled since
+  int64_t arrived_us_ = 0;    // when the newest bytes are taken to have arrived
   std::string last_error_;
   bool fails_again_ = false;  // the last two connects have failed in the same way
   End last_end_ = End::kBroken;

@@ -12,7 +12,7 @@ namespace {
 
 // File layout: history id of the log (16 bytes) | lineage | optional role. The role is
 //     configured host text, port varint | successor host text, port varint | node text |
-//     asked_from_us i64 | forced varint | taken varint
+//     asked_from_us i64 | forced varint | taken varint | optional former host text, port varint
 // where an empty host means none.
 StateFile ReplicationStateFile(const std::string& directory) {
   return {.path = directory + "/replication.state", .magic = "CLOAKREP"};
@@ -37,6 +37,7 @@ void AppendRole(std::string& out, const FailoverRole& role) {
   AppendInt(out, role.asked_from_us);
   AppendVarint(out, role.forced ? 1 : 0);
   AppendVarint(out, role.taken ? 1 : 0);
+  if (role.former) AppendPeer(out, role.former);
 }
 
 Result<FailoverRole> DecodeRole(std::string_view bytes) {
@@ -48,6 +49,7 @@ Result<FailoverRole> DecodeRole(std::string_view bytes) {
   role.asked_from_us = in.Int<int64_t>();
   role.forced = in.Varint() != 0;
   role.taken = in.Varint() != 0;
+  if (in.left() > 0) role.former = ReadPeer(in);
   if (!in.ok()) return Fail(Code::kDamaged, "a truncated role");
   return role;
 }

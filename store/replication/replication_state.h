@@ -23,6 +23,14 @@ struct FailoverRole {
   int64_t asked_from_us = 0;  // added to the monotonic clock for TakeOver::asked_us
   bool forced = false;
   bool taken = false;  // the successor is known to have taken over
+  /// The primary that this node followed until its promotion. The command line may have been
+  /// changed to name it while the node was running.
+  std::optional<PeerAddress> former{};
+
+  /// Whether the role outlasts a start with `primary` as the configured one.
+  [[nodiscard]] bool Overrides(const std::optional<PeerAddress>& primary) const {
+    return primary == configured || (former && primary == former);
+  }
 };
 
 /// Replication metadata, stored in a small file next to the snapshots and the log.

@@ -34,7 +34,7 @@ void StandaloneRole::Configure(const std::optional<PeerAddress>& primary) {
   configured_ = primary;
   // Start reports an unreadable file.
   const std::optional<ReplicationState> stored = lineage_.Read().value_or(std::nullopt);
-  if (stored && stored->role && !stored->role->successor && stored->role->configured == primary)
+  if (stored && stored->role && !stored->role->successor && stored->role->Overrides(primary))
     events_.role_changed(nullptr);
 }
 
@@ -64,7 +64,7 @@ Result<void> StandaloneRole::Load() {
     // Do not follow a successor after a restore, because the operator wants the node to serve that
     // data.
     outdated =
-        follows || kept.configured != configured_ || (kept.successor && persistence.state_given());
+        follows || !kept.Overrides(configured_) || (kept.successor && persistence.state_given());
     // Without a log, the data files do not identify their history. Keep the saved lineage anyway,
     // because the replica that was asked to take over must recognize this node.
     asks = !outdated && kept.successor && !kept.taken && !persistence.options().log;
@@ -229,6 +229,11 @@ std::optional<FailoverRole> StandaloneRole::PrimaryRole() const {
   if (!configured_) return std::nullopt;
   FailoverRole role;
   role.configured = configured_;
+  if (const ReplicaLink* const link = replication_.primary_link();
+      link != nullptr && this->role() == Role::kReplica)
+    role.former = link->primary();
+  else if (lineage_.role())
+    role.former = lineage_.role()->former;
   return role;
 }
 

@@ -68,6 +68,13 @@ class PromotionTest(ReplicaCase):
                 self.assertIsNone(client.call("SESSION.GET", ended))
                 self.assertIn(b"bob", client.call("SESSION.GET", later))
 
+    def test_an_option_that_was_corrected_before_the_promotion_is_overridden_too(self):
+        client = self.restart("--replicaof", f"127.0.0.1 {servers.free_port()}")
+        client.call("REPLICAOF", "127.0.0.1", self.old.port)
+        wait_for(lambda: info(client)["master_link_status"] == "up")
+        client.call(*PROMOTE)
+        self.assert_stays_primary(*self.option)
+
     def test_a_crash_just_after_the_first_sync_and_promotion_keeps_the_data(self):
         send_all(self.primary, [("SET", number, "%01000d" % number) for number in range(20_000)])
         self.promoted(*self.option)

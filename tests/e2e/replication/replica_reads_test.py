@@ -130,6 +130,20 @@ class LostPrimaryTest(ReplicaCase):
             wait_for(lambda: not self.lost(client))
             self.assertIsNone(client.call("SESSION.GET", token))
 
+    def test_a_pause_gains_a_replica_no_time(self):
+        server, primary = self.start()
+        paused, replica = self.replica_of(server.port)
+        _, witness = self.replica_of(server.port)
+        paused.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(paused.process.send_signal, signal.SIGCONT)
+        primary.call("SET", "a", 1)  # waits in the paused replica's socket
+        self.wait_level(primary, witness)
+        kill(server)
+        wait_for(lambda: self.lost(witness))
+        paused.process.send_signal(signal.SIGCONT)
+        wait_for(lambda: replica.call("GET", "a") == b"1")
+        self.assertTrue(self.lost(replica))
+
     def test_a_restart_gains_a_replica_no_time(self):
         server, primary = self.start()
         middle, replica = self.replica_of(server.port)
