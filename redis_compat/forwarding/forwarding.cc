@@ -360,7 +360,9 @@ Forwarding::Verdict Forwarding::TakeMultiShard(Connection& connection, const Com
       return Verdict::kHere;
     }
     Footprint footprint = FootprintOf(spec, args, footprint_context());
-    if (has_slot && (spec.flags & kTableCommand) == 0) footprint.slot = to.slot;
+    // The only shard runs the commands of all slots in order, so logouts can share its fsync.
+    if (has_slot && (spec.flags & kTableCommand) == 0)
+      footprint.slot = router_.has_many() ? to.slot : 0;
     if (!is_idle &&
         (!route->MayOverlap(footprint) || MayLackScript(control_.cluster->scripts(), spec, args)))
       return AwaitReplies(connection);
