@@ -225,6 +225,9 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] bool IsBusy(NodeId node) const override {
     return member_->liveness().WasBusy(node);
   }
+  [[nodiscard]] bool HasFullDisk(NodeId node) const override {
+    return disks_->Of(node).state == DiskState::kFull;
+  }
   [[nodiscard]] bool WereAcksDelayed(TimeMs span_ms) const override {
     return member_->WereAcksDelayed(span_ms);
   }

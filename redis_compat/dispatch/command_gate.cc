@@ -142,8 +142,8 @@ bool CommandGate::TakesWrite(const ClientState& client, Args args, const Command
   return shard_.durability().CanAccept(bytes, LogUseOf(client, *command.spec, args));
 }
 
-bool CommandGate::MayWrite() const {
-  return server_.clients.paused() == PauseMode::kOff && shard_.durability().CanAccept(0) &&
+bool CommandGate::MayWrite(LogUse use) const {
+  return server_.clients.paused() == PauseMode::kOff && shard_.durability().CanAccept(0, use) &&
          !guarded();
 }
 

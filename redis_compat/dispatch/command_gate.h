@@ -66,7 +66,7 @@ class CommandGate {
   /// Whether the log accepts what the command may write.
   [[nodiscard]] bool TakesWrite(const ClientState& client, Args args, const Command& command) const;
   /// Whether a read may log a side effect, such as a session's new deadline. Memory is not checked.
-  [[nodiscard]] bool MayWrite() const;
+  [[nodiscard]] bool MayWrite(LogUse use = LogUse::kOrdinary) const;
 
   using Predicate = bool (*)(const CommandSpec& spec, size_t arg_count);
   /// Whether any queued command satisfies the predicate.

@@ -15,7 +15,7 @@ enum class LogSpace : uint8_t {
 /// the earlier ones.
 enum class LogUse : uint8_t {
   kOrdinary,
-  kBegun,   // the rest of a transaction or script that has begun to write; the passing of time
+  kBegun,   // the rest of a transaction, script or call to another shard; the passing of time
   kLogout,  // ends a login; on a replica, any record
 };
 

@@ -323,6 +323,13 @@ LogSpace GroupCommit::ReserveSpace(uint64_t bytes) {
   return LogSpace::kLater;
 }
 
+bool GroupCommit::IsOutOfSpace() const {
+  if (refusal_.empty()) [[likely]]
+    return false;
+  return write_error_ == Code::kNoSpace ||
+         (!pending_.empty() && pending_.size() + kWalFrameBytes > writer_.FreeBytes());
+}
+
 const std::string& GroupCommit::denied_reason() const {
   return refusal_.empty() ? writer_.denied_reason() : refusal_;
 }

@@ -92,9 +92,9 @@ class GroupCommit {
   [[nodiscard]] const std::string& denied_reason() const;
   /// A message that explains why writes are refused. Empty while they are accepted.
   [[nodiscard]] const std::string& refusal() const { return refusal_; }
-  /// Whether accepted records cannot be written because the disk is full. That happens only on a
-  /// file system that does not keep space reserved.
-  [[nodiscard]] bool IsOutOfSpace() const { return write_error_ == Code::kNoSpace; }
+  /// Whether accepted records cannot be written because the disk is full. That happens if a script
+  /// has outgrown the reserved space, or the file system has not kept it.
+  [[nodiscard]] bool IsOutOfSpace() const;
   /// Whether the disk lags so much that commands should pause until the `changed` event.
   [[nodiscard]] bool Congested() const;
 

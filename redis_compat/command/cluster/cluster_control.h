@@ -145,6 +145,8 @@ class ClusterControl {
   [[nodiscard]] virtual bool HasStalledPrimary(std::string_view /*request*/) const { return false; }
   /// Whether `node` reports that its event loop is busy.
   [[nodiscard]] virtual bool IsBusy(NodeId /*node*/) const { return false; }
+  /// Whether a node has reported that its disk is full or failing.
+  [[nodiscard]] virtual bool HasFullDisk(NodeId /*node*/) const { return false; }
   /// See ClusterMember::WereAcksDelayed.
   [[nodiscard]] virtual bool WereAcksDelayed(TimeMs /*span_ms*/) const { return false; }
 

@@ -104,6 +104,18 @@ Result<void> Refuse(CommandContext& ctx, const Error& error, Reply& reply) {
   return tl::unexpected<Error>(error);
 }
 
+bool MayWriteForRead(const CommandContext& ctx, const PresentedToken& token) {
+  if (ctx.executor.gate().MayWrite()) [[likely]]
+    return true;
+  if (token.if_rotated != IfRotated::kReuse || !ctx.executor.gate().MayWrite(LogUse::kLogout))
+    return false;
+  const SessionSpace& space = ctx.keys.sessions();
+  const FoundSession found = FindSession(space, token.key, ctx.now, token.ns);
+  return found.reused_elsewhere ||
+         (found.state == SessionSpace::TokenState::kRotated &&
+          space.PolicyOf(&space.NamespaceOf(found.view)).on_reuse == OnReuse::kRevoke);
+}
+
 void ApplyAckPolicy(CommandContext& ctx, const SessionPolicy& policy) {
   if (policy.ack == PolicyAck::kServer) [[likely]]
     return;

@@ -101,6 +101,10 @@ template <typename Arg>
 /// the error as a reply and succeeds, so that the batch is committed.
 [[nodiscard]] Result<void> Refuse(CommandContext& ctx, const Error& error, Reply& reply);
 
+/// Whether a read of `token` may log its side effects. On a full disk, it may only if they are a
+/// revocation for the token's reuse.
+[[nodiscard]] bool MayWriteForRead(const CommandContext& ctx, const PresentedToken& token);
+
 /// Holds the reply as the policy's `ack` setting requires. The overloads use the policy of `ns` or
 /// of the token's session. Call this before the command's batch ends that session.
 void ApplyAckPolicy(CommandContext& ctx, const SessionPolicy& policy);

@@ -51,9 +51,9 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.LOAD needs"));
   TRY(const auto& options, opt::SessionLoad::Parse(args));
   const SessionSpace& space = ctx.keys.sessions();
+  const PresentedToken token = TokenOfId(space, id, ctx.now);
   const auto opened =
-      OpenSession(space, TokenOfId(space, id, ctx.now),
-                  {.may_write = ctx.executor.gate().MayWrite()}, ctx.now, ctx.batch);
+      OpenSession(space, token, {.may_write = MayWriteForRead(ctx, token)}, ctx.now, ctx.batch);
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
   if (!opened) {
     HoldForReuse(ctx);

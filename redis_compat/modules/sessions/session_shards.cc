@@ -360,6 +360,9 @@ Result<std::optional<IssuedSession>> OtherShards::LogInRemotely(const PresentedT
     if (IsLive(found) && !found.view.anonymous() && !request.to) return std::nullopt;
     if (logins()->AwaitHandover(ctx_.client.id))
       return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
+    // The other shard would have to log its refusal, in the space that logouts need.
+    const TopologyShard* const owner = cluster_->topology()->OwnerOf(SlotOf(place));
+    if (owner != nullptr && cluster_->HasFullDisk(owner->primary)) return ShardDiskIsFull();
     TRY_VOID(StartRemoteLogin(token, request, found));
   }
   std::optional<Result<IssuedSession>> outcome = logins()->OutcomeOf(job, ctx_.client.id);

@@ -149,7 +149,7 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   if (options.no_grace) TRY_VOID(CheckNotInGrace(ctx, token));
   const auto opened = OpenSession(space, token,
                                   {.slide = !options.no_touch,
-                                   .may_write = ctx.executor.gate().MayWrite(),
+                                   .may_write = MayWriteForRead(ctx, token),
                                    .record_use = !ctx.client.options.no_touch,
                                    .extend = !options.no_extend},
                                   ctx.now, ctx.batch);

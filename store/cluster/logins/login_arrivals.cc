@@ -57,10 +57,12 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
                         AckLevel::kMemory);
     return true;
   }
-  const bool logs_out = message->operation == LoginMessage::Operation::kEnd;
-  if (!rpc_.Serves(message->next.slot()) ||
-      !rpc_.MayLog(2 * asked.payload.size(), logs_out ? LogUse::kLogout : LogUse::kOrdinary))
+  // On a full disk, only arrivals are refused. That takes a record too, but unblocks their
+  // sessions.
+  if (!rpc_.Serves(message->next.slot()) || !rpc_.MayLog(2 * asked.payload.size(), LogUse::kLogout))
     return false;
+  const bool may_log = rpc_.MayLog(2 * asked.payload.size());
+  if (!may_log && !shard_.durability().Refuses()) return false;
   // Account for the time that the message was queued, so that the delay does not extend the
   // session.
   message->now += (rpc_.NowUs() - asked.received_us) / 1000;
@@ -70,7 +72,12 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
   level_ = only_counts ? AckLevel::kReplicas : AckLevel::kSafe;
   rpc_.sessions().writer().ActFor(&message->actor);
   const absl::Cleanup acted = [this] { rpc_.sessions().writer().ActFor(nullptr); };
-  auto answer = Do(*message, shard_.budget().limited() && !shard_.FreeMemory());
+  std::optional<Error> no_space;
+  if (!may_log)
+    no_space = ShardDiskIsFull().value();
+  else if (shard_.budget().limited() && !shard_.FreeMemory())
+    no_space = Error{Code::kNoMemory, ""};
+  auto answer = Do(*message, no_space);
   if (!answer) return false;
   // The source shard restores its copy of the session after a refusal, and deletes it after a
   // success.
@@ -87,7 +94,8 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
   return true;
 }
 
-std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool is_full) {
+std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message,
+                                             const std::optional<Error>& no_space) {
   const SessionSpace& sessions = rpc_.sessions();
   LoginAnswer answer{message.epoch, message.number, LoginAnswer::State::kRefused};
   const bool withdraws = message.operation == LoginMessage::Operation::kWithdraw;
@@ -104,13 +112,17 @@ std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool i
     const bool arrives = message.operation == LoginMessage::Operation::kArrive;
     const bool is_new = sessions.Find(message.next, shard_.now()).entry == nullptr &&
                         !HasReceipt(sessions, message.next, shard_.now());
-    Result<IssuedSession> made = Fail(Code::kNoMemory, "");
+    Result<IssuedSession> made;
     if (!arrives) {
       made = Repeat(message);
-    } else if (!is_full || !is_new) {
+    } else if (no_space && is_new) {
+      made = tl::unexpected(*no_space);
+    } else {
       std::optional<Result<IssuedSession>> arrived = Arrive(message);
       if (!arrived) return std::nullopt;
       made = *std::move(arrived);
+      // A duplicate must not overtake the answer that waits for the fsync of an eviction.
+      if (!is_new) level_ = AckLevel::kSafe;
     }
     if (!made) {
       // Record the refusal, because a duplicate of the message might otherwise be accepted later.
@@ -224,6 +236,7 @@ std::optional<Result<IssuedSession>> LoginArrivals::Arrive(const LoginMessage& m
   Result<IssuedSession> made =
       AddArrived(rpc_.sessions(), described, request, shard_.now(), batch_);
   if (!work.End()) return std::nullopt;
+  level_ = std::max(level_, batch_.required());
   // Renewals and slot migration use the same op, so the login event must be reported separately.
   if (made && !batch_.empty() && request.is_login && !user.empty()) {
     shard_.Commit(batch_);

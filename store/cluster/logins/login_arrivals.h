@@ -17,7 +17,8 @@ class LoginArrivals {
 
  private:
   [[nodiscard]] bool Handle(const RpcTransport::Message& asked);
-  [[nodiscard]] std::optional<LoginAnswer> Do(const LoginMessage& message, bool is_full);
+  [[nodiscard]] std::optional<LoginAnswer> Do(const LoginMessage& message,
+                                              const std::optional<Error>& no_space);
   /// Creates the incoming session. Returns no value if it cannot be accepted yet.
   [[nodiscard]] std::optional<Result<IssuedSession>> Arrive(const LoginMessage& message);
   [[nodiscard]] Result<IssuedSession> Repeat(const LoginMessage& message) const;

@@ -97,7 +97,8 @@ void RemoteCalls::Step() {
 void RemoteCalls::Advance(Calls::iterator open) {
   Open& its = open->second;
   const Call& call = its.call;
-  const bool may_act = !call.owner_slot || (context_.Serves(*call.owner_slot) && context_.MayLog());
+  const bool may_act =
+      !call.owner_slot || (context_.Serves(*call.owner_slot) && context_.MayLog(0, LogUse::kBegun));
   if (its.reply && may_act) return Deliver(open, *its.reply);
   if (call.until_us.value_or(INT64_MAX) <= context_.NowUs())
     return Extract(open).mapped().call.on_timeout(its.was_sent);

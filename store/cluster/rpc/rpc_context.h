@@ -82,6 +82,11 @@ struct RpcContext {
   [[nodiscard]] int64_t DeadlineUs() const { return NowUs() + kOtherShardMs * 1000; }
 };
 
+/// The error for a login that would move its session to a shard that refuses writes.
+[[nodiscard]] inline tl::unexpected<Error> ShardDiskIsFull() {
+  return Fail(Code::kVerbatim, "MISCONF The disk of the session's new shard is full or failing");
+}
+
 /// The error for a command that timed out on another shard and changed nothing.
 [[nodiscard]] inline tl::unexpected<Error> OtherShardUnreachable() {
   return Fail(Code::kVerbatim,

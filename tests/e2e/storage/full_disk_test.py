@@ -11,7 +11,7 @@ import unittest
 import urllib.request
 
 import servers
-from clusters import ClusterCase, Node, is_whole, primary_of
+from clusters import ClusterCase, Node, ShardsCase, is_level, is_whole, primary_of
 from isolation import isolate
 from logouts import prepare_logouts
 from on_disk import InFolder, info, kill, wait_for
@@ -164,11 +164,16 @@ class FullDiskTest(InFolder):
             logouts = prepare_logouts(client)
             staying, queued = (client.call("SESSION.CREATE", "shop", "ana")[1] for _ in range(2))
             secret = client.call("SESSION.REMEMBER", staying, 3600)[1]
+            client.call("SESSION.POLICY", "bank", "SET", "on-reuse", "revoke")
+            stolen = client.call("SESSION.CREATE", "bank", "ana")[1]
+            renewed = client.call("SESSION.ROTATE", stolen)[1]
             fill_disk(mount)
             fill_log(client)
             self.assertEqual(client.call("SESSION.RESUME", "shop", secret, "PEEK")[1], b"ana")
             for words in logouts:
                 client.call(*words)
+            for token in stolen, renewed:
+                self.assertIsNone(client.call("SESSION.GET", token))
             for words in (("SESSION.SET", staying, "FIELDS", 1, "LOGOUT", "x"),
                           ("SESSION.SAVE", "web", "a-new-visitor", "LOGOUT"),
                           ("SESSION.RESUME", "shop", secret),
@@ -189,6 +194,21 @@ class FullDiskTest(InFolder):
             self.assertIsNotNone(client.call("SESSION.BLOCKED", "web", "USER", "blocked"))
             self.assertIsNotNone(client.call("SESSION.GET", staying))
             self.assertIsNone(client.call("SESSION.GET", queued))
+            self.server.stop()
+
+    def test_script_that_outgrows_the_log_on_a_full_disk_stops_no_reads(self):
+        with self.small_disk() as mount:
+            client = self.start(folder=mount)
+            token = client.call("SESSION.CREATE", "web", "ana")[1]
+            fill_disk(mount)
+            script = "for i = 1, 3000 do redis.call('RPUSH', KEYS[1], string.rep('x', 5000)) end"
+            self.assertRaises((EOFError, OSError), client.call, "EVAL", script, 1, "jobs")
+            with contextlib.closing(self.server.connect()) as other:
+                self.assertIsNotNone(other.call("SESSION.GET", token))
+                subprocess.run(["mount", "-o", "remount,size=200m", mount], check=True)
+                wait_for(lambda: self.is_taken(other))
+            kill(self.server)
+            self.assertEqual(self.start(folder=mount).call("LLEN", "jobs"), 3000)
             self.server.stop()
 
     @slow
@@ -288,6 +308,30 @@ class ClusterTest(ClusterCase):
         self.assertEqual(client.call("SET", "k", "v"), b"OK")
         os.remove(os.path.join(full.folder, "ballast"))
         wait_for(lambda: is_whole(full, 3))
+
+
+class ShardsTest(ShardsCase):
+    @slow
+    def test_login_into_a_full_shard_is_refused_and_leaves_its_session_usable(self) -> None:
+        first, = self.grow(1, 0)
+        full = Node()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=100m", "tmpfs", full.folder],
+                       check=True)
+        self.addCleanup(subprocess.run, ["umount", "-l", full.folder], check=True)
+        self.addCleanup(self.end, full)
+        self.add(first, [full])
+        wait_for(lambda: is_level(first, 2) and is_level(full, 2))
+        fill_disk(full.folder)
+        with self.assertRaisesRegex(ReplyError, "MISCONF"):
+            for name in range(10_000):
+                full.call("SET", name % 32, "x" * 100_000)
+        wait_for(lambda: "its disk" in str(first.status()["warnings"]))
+        with self.assertRaisesRegex(ReplyError, "MISCONF"):
+            for name in range(32):
+                visitor = first.call("SESSION.ANON", "web")[1]
+                first.call("SESSION.ROTATE", visitor, "USER", name)
+        self.assertIsNotNone(first.call("SESSION.GET", visitor))
+        self.assertGreater(first.call("SESSION.REVOKEALL", "web"), 0)
 
 
 def may_mount():

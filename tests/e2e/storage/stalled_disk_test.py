@@ -2,6 +2,7 @@
 
 import contextlib
 import fcntl
+import json
 import pathlib
 import resource
 import select
@@ -220,6 +221,43 @@ class ClusterTest(ShardsCase):
             warning = f"{hung.port} cannot write to its disk: the disk is hung"
             wait_for(lambda: all(warning in str(node.status()["warnings"]) for node in nodes))
         wait_for(lambda: is_whole(other, 3) and "hung" not in str(other.status()))
+
+    def test_logouts_of_one_connection_to_a_replica_share_an_fsync(self):
+        nodes = self.form_preloaded()
+        primary = primary_of(nodes)
+        client = self.connect(next(node for node in nodes if node is not primary))
+        tokens = [primary.insist("SESSION.CREATE", "web", user)[1] for user in range(8)]
+        with stalled(primary.server, "syncs"):
+            for token in tokens:
+                client.send("SESSION.DESTROY", token)
+            wait_for(lambda: primary.call("SESSION.GET", tokens[-1]) is None)
+            self.assertFalse(has_reply(client))
+        self.assertEqual([client.read() for _ in tokens], [1] * 8)
+
+    def test_eviction_by_a_login_from_another_shard_waits_for_fsync(self):
+        first, = self.grow(1, 0)
+        home = Node()
+        home.under = PRELOAD
+        self.addCleanup(self.end, home)
+        self.add(first, [home])
+        wait_for(lambda: is_level(first, 2) and is_level(home, 2))
+        first.insist("SESSION.POLICY", "web", "SET", "max", 1)
+
+        def is_at_home(name):
+            return json.loads(first.call("CLUSTER", "LOCATE", name))["shard"] == 1
+
+        user = next(filter(is_at_home, map(str, range(64))))
+        device = first.insist("SESSION.CREATE", "web", user)[1]
+        visitors = (first.insist("SESSION.ANON", "web")[1] for _ in range(64))
+        visitor = next(token for token in visitors if not is_at_home(token))
+        client = self.connect(first)
+        with stalled(home.server, "syncs"):
+            client.send("SESSION.ROTATE", visitor, "USER", user)
+            wait_for(lambda: first.call("SESSION.GET", device) is None)
+            for _ in range(200):
+                first.call("SESSION.GET", device)
+            self.assertFalse(has_reply(client))
+        self.assertIn(b"evicted", client.read())
 
     def test_node_with_a_stalled_disk_still_forwards_reads_to_other_shards(self):
         first, = self.grow(1, 0)
