@@ -111,13 +111,20 @@ Result<std::string> FindBackup(Disk& disk, const std::string& path) {
   return Fail(Code::kInvalid, "--restore: there is no snapshot in the directory {}", path);
 }
 
+const std::string& InputOf(const FirstState& first) {
+  if (!first.backup.empty()) return first.backup;
+  return first.commands.empty() ? first.dump : first.commands;
+}
+
 /// Treats a dump file that embeds a snapshot as a backup. Any other dump file is imported, even if
 /// --restore names it.
 Result<void> ReadDumpAsItIs(Disk& disk, const std::string& directory, FirstState& first) {
-  const std::string path = first.backup.empty() ? first.dump : first.backup;
+  const std::string path = InputOf(first);
   if (path.empty()) return {};
   const Result<DumpHead> head = ReadDumpHead(disk, path);
   if (!head || !head->is_dump) return {};  // the loader will report an invalid file
+  if (path == first.commands && !head->has_snapshot) return {};  // the preamble of Redis's log
+  first.commands.clear();
   first.backup.clear();
   first.dump = path;
   if (!head->has_snapshot) return {};
@@ -194,20 +201,18 @@ Result<FirstState> RecoverFirstState(Disk& disk, const Settings& settings,
 }
 
 /// The options of a rollback in the server's own directory, or "".
-std::string InPlaceRollback(const Settings& settings, const DataRequest& request) {
+std::string InPlaceRollback(const DataRequest& request) {
   const RecoverUntil& until = request.until;
   if (!request.recover_from.empty() || (!until.time_ms && !until.sequence)) return {};
-  return fmt::format(
-      "--recover-until {} --restore-revoked {}",
-      until.time_ms ? std::to_string(*until.time_ms) : std::to_string(*until.sequence),
-      settings.persistence.restore_revoked ? "yes" : "no");
+  return "--recover-until " +
+         (until.time_ms ? std::to_string(*until.time_ms) : std::to_string(*until.sequence));
 }
 
 }  // namespace
 
 Result<void> SkipRepeatedRollback(Disk& disk, const Settings& settings, DataRequest& request) {
-  TRY(const bool repeats, RepeatsLastRollback(disk, settings.persistence.directory,
-                                              InPlaceRollback(settings, request)));
+  TRY(const bool repeats,
+      RepeatsLastRollback(disk, settings.persistence.directory, InPlaceRollback(request)));
   if (!repeats) return {};
   request.until = {};
   Log(LogLevel::kWarning,
@@ -217,7 +222,7 @@ Result<void> SkipRepeatedRollback(Disk& disk, const Settings& settings, DataRequ
 }
 
 void RememberRollback(Disk& disk, const Settings& settings, const DataRequest& request) {
-  const std::string options = InPlaceRollback(settings, request);
+  const std::string options = InPlaceRollback(request);
   if (options.empty()) return;
   if (const Result<void> saved = SaveLastRollback(disk, settings.persistence.directory, options);
       !saved)
@@ -234,7 +239,7 @@ Result<FirstState> FindFirstState(Disk& disk, const Settings& settings,
   const std::string& directory = settings.persistence.directory;
   first.absolute_directory = AbsolutePath(directory);
   // The server overwrites its own RDB file when it saves.
-  if (const std::string& input = first.backup.empty() ? first.dump : first.backup;
+  if (const std::string& input = InputOf(first);
       !input.empty() && AbsolutePath(input) != AbsolutePath(directory + "/" + settings.dump_file))
     first.inputs = {input};
   TRY_VOID(KeepOwnSlots(disk, settings, first));

@@ -346,7 +346,7 @@ constexpr Option kOptions[] = {
      Number<&Settings::serves_stale>},
     {"replicaof", "slaveof", kPeer, kImmutable, "", 0, 0, "", Primary},
     {"requirepass", "", kText, 0, "", 0, 0, "", Text<&Settings::required_password>},
-    {"restore-revoked", "", kBool, 0, "yes", 0, 0, "", RestoreRevoked},
+    {"restore-revoked", "", kBool, kForOneStart, "yes", 0, 0, "", RestoreRevoked},
     {"sanitize-dump-payload", "", kChoice, kNoEffect, "no", 0, 0, "no yes clients"},
     {"save", "", kSaveRules, 0, "3600 1", 0, 0, "", SaveRules},
     {"script-memory-max", "", kMemory, 0, "268435456", 1024 * 1024, kInt64Max, "",

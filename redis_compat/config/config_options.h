@@ -39,6 +39,7 @@ enum OptionFlag : uint32_t {
   kOnlyDefault = 1 << 2,  // CONFIG SET accepts only the default; files cannot change it
   kFixed = 1 << 3,        // CONFIG SET accepts only the current value
   kNoEffect = 1 << 4,     // the value is only stored and shown
+  kForOneStart = 1 << 5,  // CONFIG REWRITE does not copy it from the command line
 };
 
 /// A parsed option value, as canonical text and in typed form.

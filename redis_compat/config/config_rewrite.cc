@@ -178,6 +178,9 @@ class Rewriter {
   /// Whether the rewrite omits `option`. Copying its value from an included file would override
   /// later edits of that file.
   [[nodiscard]] bool IsLeftToFiles(const Option& option) const {
+    if ((option.flags & kForOneStart) != 0 && config_.IsOnCommandLine(option) &&
+        !config_.changed(option))
+      return true;
     return has_include_ && config_.IsLeftToFiles(option);
   }
 

@@ -32,21 +32,11 @@ std::string DumpSaves::Path() const {
 }
 
 Result<void> DumpSaves::CheckName() const {
-  constexpr std::string_view kStateFileNames[] = {"clock",
-                                                  "cloakroom.lock",
-                                                  "login.key",
-                                                  "replaced",
-                                                  "cluster.users",
-                                                  "topology.0",
-                                                  "topology.1",
-                                                  "replication.state",
-                                                  "disk-probe",
-                                                  "cluster.password",
-                                                  "cluster.superseded",
-                                                  "may-lack-logouts",
-                                                  "recovered-until",
-                                                  "with-sessions.img",
-                                                  "replication.state.spare"};
+  constexpr std::string_view kStateFileNames[] = {
+      "clock",         "cloakroom.lock",   "login.key",          "replaced",
+      "cluster.users", "topology.0",       "topology.1",         "replication.state",
+      "disk-probe",    "cluster.password", "cluster.superseded", "may-lack-logouts",
+      "log-in-use",    "recovered-until",  "with-sessions.img",  "replication.state.spare"};
   const std::string& name = settings_.dump_file;
   const bool is_own = std::find(std::begin(kStateFileNames), std::end(kStateFileNames), name) !=
                           std::end(kStateFileNames) ||

@@ -141,6 +141,7 @@ enum class Bug : uint8_t {
   kForgetsPinnedIds,        // a waiting XREAD is sent to the next primary with its `$`
   kResendsFatalRequest,     // a request that may have crashed a primary goes to each successor
   kIgnoresHungDisk,         // a primary with a hung disk keeps its role
+  kOutdatedKeepsSessions,   // a replica that is elected while out of sync keeps its sessions
   kLeadsOnlyWithSpace,      // a node cannot save its lineage on a full disk
   kFlapsOnSlowDisks,        // a replica is promoted although its disk is no better
   kIgnoresClientBudget,     // client buffers grow without a limit

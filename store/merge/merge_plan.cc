@@ -155,7 +155,13 @@ Result<MergePlan> PlanMerge(std::span<const MergeSource> sources, WithoutTopolog
   // A logout after the recovery target may be in another directory than the one that is used.
   const bool goes_back = std::ranges::any_of(sources, &MergeSource::has_later);
   for (Claim& claim : claims) {
-    claim.part.is_past = goes_back || claim.part.source->is_past;
+    // A node that was out of sync may be the newest only because the others have gone back.
+    const bool stands_in = !WasInSync(*claim.part.source, claim.part.shard, plan.newest) &&
+                           std::ranges::any_of(claims, [&claim](const Claim& other) {
+                             return other.part.shard == claim.part.shard &&
+                                    other.part.source->is_directory && other.part.source->is_past;
+                           });
+    claim.part.is_past = goes_back || claim.part.source->is_past || stands_in;
     if (claim.part.slots.any()) plan.parts.push_back(claim.part);
   }
   if (keeps_order)

@@ -9,6 +9,7 @@
 #include "store/env/disk.h"
 #include "store/keyspace/keyspace.h"
 #include "store/op/op.h"
+#include "store/op/write_batch.h"
 
 namespace cloakroom {
 
@@ -20,10 +21,19 @@ namespace cloakroom {
 [[nodiscard]] Result<void> SetPastMark(Disk& disk, const std::string& directory, bool is_past);
 [[nodiscard]] Result<bool> HasPastMark(Disk& disk, const std::string& directory);
 
+/// Creates or removes the marker file `log-in-use`, which says that the snapshots alone are not the
+/// newest state. Blocks.
+[[nodiscard]] Result<void> SetLogMark(Disk& disk, const std::string& directory, bool has_log);
+/// Whether the log was deleted, or a snapshot was copied here without the server's other files.
+[[nodiscard]] Result<bool> HasSnapshotWithoutItsLog(Disk& disk, const std::string& directory,
+                                                    const std::string& log_directory);
+
 /// The backup in the data directory that keeps a past state with its sessions.
 inline constexpr std::string_view kWithSessionsName = "with-sessions.img";
 
-/// Revokes the sessions of all namespaces as of `at`, without a log record. Returns their number.
+/// Adds the revocation of the sessions of all namespaces to `batch`. Returns their number.
+uint64_t RevokePastSessions(const Keyspace& keys, TimeMs now, WriteBatch& batch);
+/// Applies that revocation as of `at`, without a log record.
 uint64_t EndPastSessions(Keyspace& keys, const RecordHeader& at);
 
 /// Logs that `count` sessions were left out.

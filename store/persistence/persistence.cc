@@ -139,6 +139,9 @@ Result<void> Persistence::EndLoading() {
 /// false if the marker is needed but missing. Blocks if the marker changes.
 bool Persistence::UpdatePastMark() {
   if (!started_ || has_stopped_) return true;
+  // Without this marker, only a deletion of the log would go unnoticed.
+  if (log_counts() && !std::exchange(is_marked_logged_, true))
+    static_cast<void>(SetLogMark(disk_, options_.directory, true));
   const bool is_past =
       options_.log ? is_marked_past_ && !log_counts() : is_marked_past_ || directory_.is_kept();
   if (is_past == is_marked_past_) return true;
@@ -167,6 +170,7 @@ Result<void> Persistence::SaveNow() {
 void Persistence::RecordSavedStop() {
   if (!is_marked_past_ || !saved_change_) return;
   Result<void> saved = *saved_change_ == shard_.last_change() ? Result<void>() : SaveNow();
+  if (saved) saved = SetLogMark(disk_, options_.directory, false);
   if (saved) saved = SetPastMark(disk_, options_.directory, false);
   if (!saved)
     Log(LogLevel::kWarning, "The next start will leave out the sessions: {}",

@@ -210,6 +210,7 @@ class Persistence {
   bool rewinding_ = false;
 
   bool is_marked_past_ = false;           // see past_sessions.h
+  bool is_marked_logged_ = false;         // see SetLogMark
   int64_t mark_retry_us_ = 0;             // the earliest retry after a failure; 0: none has failed
   std::optional<uint64_t> saved_change_;  // Shard::last_change at the last successful SaveNow
   bool has_stopped_ = false;

@@ -36,8 +36,9 @@ Result<StateEnd> ReadState(Disk& disk, const std::string& directory,
   }
   clock.Complete(recovery.offsets(), recovery.clock_skew_ms());
   TRY(const bool is_marked, HasPastMark(disk, directory));
+  TRY(const bool lacks_log, HasSnapshotWithoutItsLog(disk, directory, log_directory));
   return StateEnd{recovery.newest(), std::move(clock), recovery.goes_back(),
-                  is_marked || recovery.lacks_changes()};
+                  is_marked || lacks_log || recovery.lacks_changes()};
 }
 
 }  // namespace cloakroom

@@ -132,13 +132,17 @@ Result<void> StateLoading::EndKept() {
   const bool is_backup = !options_.first.backup.empty();
   // Set the marker before Finish discards the evidence, so that it survives a crash.
   const bool loses_records = kept_->goes_back() || kept_->lacks_changes();
-  if (loses_records) TRY_VOID(SetPastMark(disk_, directory_.path(), true));
+  TRY(const bool lacks_log,
+      HasSnapshotWithoutItsLog(disk_, directory_.path(), directory_.log_path()));
+  if (loses_records || lacks_log) TRY_VOID(SetPastMark(disk_, directory_.path(), true));
   TRY(loaded_.is_marked_past, HasPastMark(disk_, directory_.path()));
   if (is_backup)
     past_cause_ = options_.first.is_past ? "the data was restored from an earlier state" : "";
   else if (loses_records)
     past_cause_ = kept_->goes_back() ? "the data was rolled back"
                                      : "the data is from before a damaged snapshot";
+  else if (lacks_log)
+    past_cause_ = "the data is from a snapshot whose log is missing";
   else if (loaded_.is_marked_past)
     past_cause_ = "the data is from before a cut of the log, or before a stop that saved nothing";
   // New records will reuse the sequence numbers of discarded ones, so start a new history.
@@ -302,7 +306,8 @@ bool StateLoading::StepSessionCopy() {
   LeaveOutSessions(fmt::format(
       "The sessions stay in {0} until you delete it, or another start leaves out sessions. To keep "
       "them, start in an empty --dir with --restore {0} --restore-revoked no (for several shards, "
-      "--recover-from with that file of each). A replica gets those of its primary anyway",
+      "--recover-from with that file of each, or the directory of a shard that has none). A "
+      "replica gets those of its primary anyway",
       path));
   return false;
 }

@@ -1,10 +1,13 @@
 #include "store/replication/cluster_replica.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/cluster/topology/topology.h"
+#include "store/persistence/past_sessions.h"
 #include "store/persistence/rollback_mark.h"
 
 namespace cloakroom {
@@ -114,6 +117,31 @@ Result<void> ClusterReplica::BeginHistory(uint64_t epoch) {
   return lineage.Set(lineage.Branch(epoch));
 }
 
+/// Returns the revocation of all sessions if this node has won the election only because the
+/// in-sync replicas have lost records. The logouts since it left their set are then gone.
+WriteBatch ClusterReplica::RevokeIfOutdated() const {
+  const auto& replicas = member_->topology()->ShardWith(member_->node())->replicas;
+  const auto own = std::ranges::find(replicas, member_->node(), &ShardReplica::node);
+  WriteBatch batch;
+  if (!own->LacksLogouts(shard_.newest().epoch) || InjectBug(Bug::kOutdatedKeepsSessions))
+    return batch;
+  const uint64_t count = RevokePastSessions(shard_.keys(), shard_.now(), batch);
+  if (count == 0) return batch;
+  constexpr std::string_view kCause =
+      "this node was out of sync, and has the newest data that is left";
+  const Persistence* const persistence = replication_.persistence();
+  if (persistence != nullptr && !persistence->options().restore_revoked) {
+    LogSessionsKept(kCause);
+    return {};
+  }
+  LogSessionsLeftOut(count, kCause,
+                     fmt::format("The sessions stay in its data directory until newer snapshots "
+                                 "replace them. To keep them, restart all nodes of the shard with "
+                                 "--recover-until {} --restore-revoked no",
+                                 shard_.newest().sequence));
+  return batch;
+}
+
 void ClusterReplica::SetServing(bool serves) {
   if (!serves) return shard_.BeginFollowing();
   shard_.EndFollowing();
@@ -122,7 +150,7 @@ void ClusterReplica::SetServing(bool serves) {
   // The primary is only resuming after a pause, so it needs no new epoch.
   if (!shard_.blank() && shard_.newest().epoch >= epoch) return;
   if (shard_.blank()) shard_.BeginState();
-  shard_.BeginEpoch(epoch);
+  shard_.BeginEpoch(epoch, RevokeIfOutdated());
   if (rollback_ != Rollback::kNone) {
     first_own_ = shard_.newest().sequence;
     shard_.durability().NeedDisk(*first_own_, SyncFor::kReply);

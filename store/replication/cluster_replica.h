@@ -98,6 +98,7 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
 
   [[nodiscard]] Result<void> ResumeLineage();
   void WatchSync();
+  [[nodiscard]] WriteBatch RevokeIfOutdated() const;
   [[nodiscard]] Result<void> BeginHistory(uint64_t epoch);
   void LeaveRole();
   void EndRollback();

@@ -269,12 +269,13 @@ void Shard::EndFollowing() {
   clock_.Lead();
 }
 
-void Shard::BeginEpoch(uint64_t epoch) {
+void Shard::BeginEpoch(uint64_t epoch, WriteBatch batch) {
   CHECK(!following_ && !open_ && epoch > epoch_);
   epoch_ = epoch;
   // Reset the awaited record, which an earlier epoch may have set beyond the end of the log.
   replica_acks_.set_awaited(0);
-  Append(NextHeader(), {});
+  if (batch.empty()) return Append(NextHeader(), {});
+  Commit(batch);
 }
 
 void Shard::BeginState() {

@@ -105,8 +105,8 @@ class Shard {
   void Reset();
   /// Whether the shard has never had a record or loaded a snapshot.
   [[nodiscard]] bool blank() const { return log_.last() == 0 && !has_snapshot_; }
-  /// Starts `epoch` by logging an empty record. `epoch` must exceed the current one.
-  void BeginEpoch(uint64_t epoch);
+  /// Starts `epoch`, which must exceed the current one, with a record of the ops in `batch`.
+  void BeginEpoch(uint64_t epoch, WriteBatch batch = {});
   /// While the state is loading it is incomplete, so no client may read or change it.
   void set_loading(bool loading) { loading_ = loading; }
   /// Logs a warning if the keys exceed their limit, which loading ignores.

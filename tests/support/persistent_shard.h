@@ -85,6 +85,7 @@ class PersistentShard {
   [[nodiscard]] std::vector<std::string> Files() {
     std::vector<std::string> files = *machine.disk.ListNow("/data");
     std::erase(files, "clock");
+    std::erase(files, "log-in-use");
     return files;
   }
   [[nodiscard]] std::vector<std::string> Segments() { return *machine.disk.ListNow("/data/log"); }

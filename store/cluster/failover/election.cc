@@ -181,14 +181,19 @@ bool Election::Appoint(const Topology& topology, TopologyShard& shard, TimeMs wa
 
 Election::Ranking Election::Rank(const Topology& topology, const TopologyShard& shard,
                                  const Shard& state) {
-  // Among equally advanced replicas prefer, in this order: not delayed, requested, not the last
-  // primary (which may have handed over), not avoiding failover.
+  // Among equally advanced replicas prefer, in this order: in sync, not delayed, requested, not the
+  // last primary (which may have handed over), not avoiding failover.
+  const auto is_in_sync = [&shard](NodeId id) {
+    return std::ranges::any_of(shard.replicas, [id](const ShardReplica& replica) {
+      return replica.node == id && replica.in_sync;
+    });
+  };
   const auto rank_of = [&](NodeId id) {
     const Report& report = state.reports.at(id);
     const TopologyNode* const node = topology.Find(id);
     const bool is_delayed = node != nullptr && node->delayed;
-    return std::tuple(report.last_epoch, report.last_sequence, !is_delayed, id == shard.wanted,
-                      !report.led, !AvoidsFailover(topology, shard, id));
+    return std::tuple(report.last_epoch, report.last_sequence, is_in_sync(id), !is_delayed,
+                      id == shard.wanted, !report.led, !AvoidsFailover(topology, shard, id));
   };
   const auto keep_better = [&](NodeId& best, NodeId other) {
     if (best == kNoNode || rank_of(best) < rank_of(other)) best = other;
@@ -235,7 +240,7 @@ bool Election::MustWait(const Topology& topology, const TopologyShard& shard,
     return any_missing([&](const ShardReplica& replica) {
       const TopologyNode* const node = topology.Find(replica.node);
       if (elapsed_us >= kForgottenUs && node != nullptr && node->leaves) return false;
-      return ranking.rollback == Rollback::kMissed || replica.out_epoch == 0 ||
+      return ranking.rollback == Rollback::kMissed || replica.in_sync || replica.out_epoch == 0 ||
              std::tuple(replica.out_epoch, replica.out_sequence) >
                  std::tuple(best.last_epoch, best.last_sequence);
     });
@@ -258,12 +263,14 @@ void Election::Promote(TopologyShard& shard, const Shard& state, const Ranking& 
   const Report& chosen = state.reports.at(ranking.best);
   DCHECK(ranking.rollback != Rollback::kDone || chosen.rollback == Rollback::kDone);
   for (ShardReplica& replica : shard.replicas) {
+    if (replica.in_sync && replica.out_epoch <= chosen.last_epoch) replica.out_epoch = 0;
     const bool is_confirmed = ranking.is_complete && state.reports.contains(replica.node);
     if (replica.node == ranking.best) {
       DCHECK(!ranking.is_complete || (replica.in_sync && ranking.rollback == Rollback::kNone));
       replica.incarnation = chosen.incarnation;
+      if (!replica.in_sync) replica.out_epoch = shard.epoch;  // see LacksLogouts
       replica.in_sync = true;
-      replica.out_epoch = replica.out_sequence = 0;
+      replica.out_sequence = 0;
     } else if (replica.in_sync && !is_confirmed && !InjectBug(Bug::kKeepsUnreachableInSync)) {
       replica.in_sync = false;
       replica.out_epoch = std::max<uint64_t>(chosen.last_epoch, 1);

@@ -77,6 +77,12 @@ struct ShardReplica {
   /// The shard's newest record when this replica left the in-sync set. 0: it has not left.
   uint64_t out_epoch = 0;
   uint64_t out_sequence = 0;
+
+  /// Whether this in-sync replica may lack confirmed logouts. That is so if it was appointed while
+  /// out of sync, in epoch `out_epoch`, and its newest record is from before that.
+  [[nodiscard]] bool LacksLogouts(uint64_t newest_epoch) const {
+    return in_sync && out_epoch > newest_epoch;
+  }
   std::string later{};
   friend bool operator==(const ShardReplica&, const ShardReplica&) = default;
 };

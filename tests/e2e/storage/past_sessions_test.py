@@ -99,13 +99,43 @@ class PastSessions(InFolder):
     def test_own_rdb_file_however_it_is_loaded(self) -> None:
         self.log_out_after_record()
         dump = f"{self.folder}/dump.rdb"
-        for option in ("--restore", "--import-rdb", "--recover-from", None):
+        for option in ("--restore", "--import-rdb", "--import-aof", "--recover-from", None):
             with self.subTest(option):
                 folder = self.empty()
                 if option is None:
                     shutil.copy(dump, folder)
                 self.check_left_out(self.start(*([option, dump] if option else []), folder=folder))
                 self.server.stop()
+
+    def test_snapshot_without_its_log(self) -> None:
+        self.log_out_after_record()
+        copy = self.empty()
+        shutil.copy(self.images()[-1], copy)
+        shutil.rmtree(f"{self.folder}/appendonlydir")
+        for words, folder in ((("--recover-from", self.folder), self.empty()), ((), copy),
+                              ((), self.folder)):
+            with self.subTest(words=words, folder=folder):
+                self.check(self.start(*words, folder=folder), False)
+                self.message()
+                self.server.stop()
+
+    def test_rollback_is_not_repeated_when_only_the_other_option_changes(self) -> None:
+        until = ("--recover-until", str(self.log_out_after_record()))
+        self.start(*until, *KEEP).call("SET", "later", 1)
+        self.assertEqual(self.restart(*until).call("GET", "later"), b"1")
+
+    def test_option_for_one_start_is_not_written_to_the_configuration_file(self) -> None:
+        file = pathlib.Path(self.folder, "cloakroom.conf")
+        file.touch()
+        port = servers.free_port()
+        command = [str(servers.BUILD / "cloakroom-server"), str(file), "--port", str(port), *KEEP]
+        with servers.Server(command, port, self.folder, False) as server:
+            client = server.connect()
+            self.addCleanup(client.close)
+            wait_for(lambda: info(client, "loading") == "0")
+            client.call("CONFIG", "REWRITE")
+        self.assertIn(f"port {port}", file.read_text())
+        self.assertNotIn("restore-revoked", file.read_text())
 
     def test_backup_restore(self) -> None:
         def run(*words: str) -> subprocess.CompletedProcess:

@@ -191,6 +191,36 @@ void RollBackShard(World& world) {
   ExpectSession(world, fresh, true);
 }
 
+/// A replica stops, a user logs out, and the other nodes return with directories from before that.
+void ElectOutdatedReplica(World& world) {
+  std::string token;
+  MakeMistake(world, token);
+  std::vector<Host*> others = world.Members();
+  Host* const outdated = world.Any(others);
+  std::erase(others, outdated);
+  std::vector<SimDisk::Files> copies;
+  for (Host* const host : others) copies.push_back(host->disk.Copy());
+  RespClient(world).Insist({"SET", "key", "newest"});
+  world.Sleep(1500);
+  outdated->Kill();
+  RespClient(world).Insist({"SESSION.DESTROY", token});
+  for (size_t i = 0; i < others.size(); ++i) {
+    others[i]->Kill();
+    // The votes stay, because the nodes would otherwise forget that the replica has left.
+    for (const auto& [path, bytes] : others[i]->disk.Copy())
+      if (path.find("topology.") != std::string::npos) copies[i][path] = bytes;
+    others[i]->ReplaceDirectory(copies[i]);
+  }
+  world.Heal();
+  AwaitLevelShards(world, 1);
+  ExpectValue(world, "newest");
+  ExpectSession(world, token, false);
+  const std::string fresh = RespClient(world).Insist({"SESSION.CREATE", "web", "ana"}).At(1).text;
+  world.Sleep(2500);
+  RestartAll(world);
+  ExpectSession(world, fresh, true);
+}
+
 void RollBackOneReplica(World& world) {
   std::string token;
   const uint64_t before = MakeMistake(world, token);
@@ -321,7 +351,9 @@ void EndCopyOutByFailover(World& world) {
 
 ClusterSimulation SimulateRollback(uint64_t seed, bool trace) {
   World world(seed, World::Weather::kFaults, World::Outages::kSyncEverySecond, trace);
-  return world.Run([&] { seed % 4 == 3 ? RollBackOneReplica(world) : RollBackShard(world); });
+  constexpr void (*kStories[])(World&) = {RollBackShard, RollBackShard, RollBackShard,
+                                          RollBackOneReplica, ElectOutdatedReplica};
+  return world.Run([&] { kStories[seed % std::size(kStories)](world); });
 }
 
 ClusterSimulation SimulateLostNodes(uint64_t seed, bool trace) {

@@ -362,7 +362,10 @@ TEST_P(RollbackPlantedTest, IsFound) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Rollbacks, RollbackPlantedTest,
-                         testing::Values(std::pair(Bug::kUndoesRollback, "UndoesRollback")), kName);
+                         testing::Values(std::pair(Bug::kUndoesRollback, "UndoesRollback"),
+                                         std::pair(Bug::kOutdatedKeepsSessions,
+                                                   "OutdatedKeepsSessions")),
+                         kName);
 
 using RolloutPlantedTest = PlantSearch;
 

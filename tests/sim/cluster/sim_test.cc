@@ -193,7 +193,7 @@ TEST(ClusterSimTest, LostNodesCauseNeitherRepeatedIdsNorASplit) {
 TEST(ClusterSimTest, ARollbackHoldsIfTheWholeShardWasStopped) {
   const std::optional<uint64_t> one = OneSeed();
   const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
-  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(12)); ++seed)
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(15)); ++seed)
     EXPECT_EQ(SimulateRollback(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
 }
 
