@@ -39,6 +39,7 @@
 #include "store/base/format.h"
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
+#include "store/persistence/past_sessions.h"
 #include "store/uv/core_dump.h"
 #include "store/uv/line_file.h"
 #include "store/uv/out_of_memory.h"
@@ -114,6 +115,7 @@ class DirectoryLock {
     const bool shares = !request.is_tool() && !settings.persistence.keeps();
     path_ = settings.persistence.directory + "/cloakroom.lock";
     int kind = shares ? LOCK_SH : LOCK_EX;
+    is_new_ = access(path_.c_str(), F_OK) != 0;
     file_ = open(path_.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
     if (file_ < 0 && (shares || request.only_reads()) &&
         (errno == EACCES || errno == EROFS || errno == EPERM)) {
@@ -130,6 +132,8 @@ class DirectoryLock {
     }
     return locked;
   }
+  /// Whether the lock file was missing, as in a directory that no server has used.
+  [[nodiscard]] bool is_new() const { return is_new_; }
   /// Makes a shared lock exclusive, because the server begins to keep its state on disk.
   ///   errors  kUnavailable  another server uses the directory
   [[nodiscard]] Result<void> Claim() {
@@ -163,6 +167,7 @@ class DirectoryLock {
   std::string path_;
   int file_ = -1;
   bool exclusive_ = false;
+  bool is_new_ = false;
 };
 
 /// The file with the process id. It is removed when the process ends.
@@ -265,6 +270,12 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   const auto random = std::make_unique<UvRandom>();
   UvNetwork network(loop);
   UvDisk disk(loop);
+  // Later starts will find the lock file, so record now that a snapshot was copied here on its own.
+  if (const std::string& path = settings.persistence.directory;
+      lock.is_new() &&
+      HasSnapshotWithoutItsLog(disk, path, path + "/" + settings.persistence.log_name, true)
+          .value_or(false))
+    static_cast<void>(SetLogMark(disk, path, true));
   if (invocation.data.is_tool())
     return RunDataTool(disk, clock, *random, settings, invocation.data);
   ExitOnSignal();

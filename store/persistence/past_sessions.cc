@@ -54,7 +54,7 @@ Result<void> SetLogMark(Disk& disk, const std::string& directory, bool has_log) 
 }
 
 Result<bool> HasSnapshotWithoutItsLog(Disk& disk, const std::string& directory,
-                                      const std::string& log_directory) {
+                                      const std::string& log_directory, bool is_lock_new) {
   TRY(const SnapshotList list, ListSnapshots(disk, directory));
   const auto names = disk.ListNow(log_directory).value_or(std::vector<std::string>());
   const auto is_segment = [](const std::string& name) {
@@ -64,7 +64,8 @@ Result<bool> HasSnapshotWithoutItsLog(Disk& disk, const std::string& directory,
   TRY(const bool had_log, HasFile(disk, directory + kLogMark));
   TRY(const bool has_clock, HasFile(disk, directory + "/clock"));
   TRY(const bool has_lineage, HasFile(disk, directory + "/replication.state"));
-  return had_log || (!has_clock && !has_lineage);
+  TRY(const bool has_lock, HasFile(disk, directory + "/cloakroom.lock"));
+  return had_log || (!has_clock && !has_lineage && (!has_lock || is_lock_new));
 }
 
 uint64_t RevokePastSessions(const Keyspace& keys, TimeMs now, WriteBatch& batch) {

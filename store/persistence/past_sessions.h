@@ -25,8 +25,10 @@ namespace cloakroom {
 /// newest state. Blocks.
 [[nodiscard]] Result<void> SetLogMark(Disk& disk, const std::string& directory, bool has_log);
 /// Whether the log was deleted, or a snapshot was copied here without the server's other files.
+///   is_lock_new  this process has created the lock file, so that shows no earlier use
 [[nodiscard]] Result<bool> HasSnapshotWithoutItsLog(Disk& disk, const std::string& directory,
-                                                    const std::string& log_directory);
+                                                    const std::string& log_directory,
+                                                    bool is_lock_new = false);
 
 /// The backup in the data directory that keeps a past state with its sessions.
 inline constexpr std::string_view kWithSessionsName = "with-sessions.img";

@@ -134,7 +134,9 @@ Result<void> StateLoading::EndKept() {
   const bool loses_records = kept_->goes_back() || kept_->lacks_changes();
   TRY(const bool lacks_log,
       HasSnapshotWithoutItsLog(disk_, directory_.path(), directory_.log_path()));
-  if (loses_records || lacks_log) TRY_VOID(SetPastMark(disk_, directory_.path(), true));
+  if (loses_records) TRY_VOID(SetPastMark(disk_, directory_.path(), true));
+  // This evidence stays, so a read-only directory may do without the marker.
+  if (lacks_log) static_cast<void>(SetPastMark(disk_, directory_.path(), true));
   TRY(loaded_.is_marked_past, HasPastMark(disk_, directory_.path()));
   if (is_backup)
     past_cause_ = options_.first.is_past ? "the data was restored from an earlier state" : "";

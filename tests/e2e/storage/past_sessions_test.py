@@ -119,6 +119,13 @@ class PastSessions(InFolder):
                 self.message()
                 self.server.stop()
 
+    def test_saved_stop_of_a_server_without_persistence_keeps_sessions(self) -> None:
+        client = self.start("--appendonly", "no", "--save", "")
+        self.fill(client)
+        client.send("SHUTDOWN", "SAVE")
+        self.server.process.wait()
+        self.check(self.restart(), True)
+
     def test_rollback_is_not_repeated_when_only_the_other_option_changes(self) -> None:
         until = ("--recover-until", str(self.log_out_after_record()))
         self.start(*until, *KEEP).call("SET", "later", 1)
