@@ -121,6 +121,7 @@ class Disk {
   virtual void CopyPermissionsNow(const std::string& /*path*/, const std::string& /*model*/) {}
   /// Creates a directory, whose parent must exist. Succeeds if it already exists.
   [[nodiscard]] virtual Result<void> MakeDirectoryNow(const std::string& directory) = 0;
+  [[nodiscard]] virtual Result<uint64_t> MeasureFreeNow(const std::string& directory) = 0;
   /// The sorted names of the files in `directory`, excluding subdirectories.
   [[nodiscard]] virtual Result<std::vector<std::string>> ListNow(const std::string& directory) = 0;
 };

@@ -60,7 +60,7 @@ Result<void> StateFile::SaveNow(Disk& disk, std::string_view contents) const {
 }
 
 Result<void> StateFile::SaveBySpareNow(Disk& disk, std::string_view contents) const {
-  const Result<void> exchanged = ExchangeWithSpare(disk, contents);
+  Result<void> exchanged = ExchangeWithSpare(disk, contents);
   if (exchanged) return disk.SyncDirectoryNow(DirectoryOf(path));
   if (exchanged.error().code == Code::kSyncFailed) return exchanged;
   // One of the two files is missing, or the file system cannot exchange them.

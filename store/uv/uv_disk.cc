@@ -52,6 +52,12 @@ Result<void> SyncNames(const std::string& directory) {
   return Fail(Code::kSyncFailed, "cannot sync {}: {}", directory, std::strerror(error));
 }
 
+Result<uint64_t> FreeBytesIn(const std::string& directory) {
+  struct statvfs status {};
+  if (statvfs(directory.c_str(), &status) != 0) return FileFailure("measure", directory, errno);
+  return FreeBytesOf(status);
+}
+
 }  // namespace
 
 struct UvDisk::Calls final : JobOwner {};
@@ -127,14 +133,12 @@ void UvDisk::SyncDirectory(std::string directory, Done done) {
 
 void UvDisk::MeasureFree(std::string directory, MeasureDone done) {
   SubmitJob(
-      loop_, *calls_,
-      [directory = std::move(directory)]() -> Result<uint64_t> {
-        struct statvfs status {};
-        if (statvfs(directory.c_str(), &status) != 0)
-          return FileFailure("measure", directory, errno);
-        return FreeBytesOf(status);
-      },
+      loop_, *calls_, [directory = std::move(directory)] { return FreeBytesIn(directory); },
       std::move(done));
+}
+
+Result<uint64_t> UvDisk::MeasureFreeNow(const std::string& directory) {
+  return FreeBytesIn(directory);
 }
 
 Result<DiskFilePtr> UvDisk::OpenNow(const std::string& path, Mode mode) {

@@ -32,6 +32,7 @@ class UvDisk final : public Disk {
   [[nodiscard]] Result<void> SyncDirectoryNow(const std::string& directory) override;
   void CopyPermissionsNow(const std::string& path, const std::string& model) override;
   [[nodiscard]] Result<void> MakeDirectoryNow(const std::string& directory) override;
+  [[nodiscard]] Result<uint64_t> MeasureFreeNow(const std::string& directory) override;
   [[nodiscard]] Result<std::vector<std::string>> ListNow(const std::string& directory) override;
 
  private:

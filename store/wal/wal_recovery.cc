@@ -36,17 +36,27 @@ Result<void> RemoveEmpty(Disk& disk, const std::vector<WalSegment>& leftovers,
   return {};
 }
 
-/// Frees the log space that the previous process preallocated. Startup needs it if the disk is
-/// full.
-Result<void> FreeReservedSpace(Disk& disk, WalReader::Location end,
-                               std::vector<WalSegment>& segments) {
-  if (end.segment >= segments.size()) return {};
-  WalSegment& last = segments[end.segment];
-  if (last.empty || last.size_bytes <= end.offset) return {};
+/// Frees the log space that the previous process preallocated. A nearly full disk gets back only
+/// what the startup needs, because another program could take the reserve for logouts. The log then
+/// continues in the same segment.
+Result<void> FreeReservedSpace(Disk& disk, const std::string& directory, WalReader::Location at,
+                               WalEnd& end) {
+  constexpr uint64_t kNearlyFullBytes = uint64_t{8} << 20;
+  constexpr uint64_t kStartupBytes = uint64_t{128} << 10;
+  if (at.segment >= end.segments.size()) return {};
+  WalSegment& last = end.segments[at.segment];
+  if (at.offset < kWalHeaderBytes || last.size_bytes <= at.offset) return {};
+  const uint64_t free = disk.MeasureFreeNow(directory).value_or(kNearlyFullBytes);
+  uint64_t freed = last.size_bytes - at.offset;
+  if (free < kNearlyFullBytes) {
+    freed = std::min(freed, kStartupBytes - std::min(kStartupBytes, free));
+    end.resume_offset = at.offset;
+    last.empty = false;
+  }
+  if (last.empty || freed == 0) return {};
   TRY(const DiskFilePtr file, disk.OpenNow(last.path, Disk::Mode::kWrite));
-  TRY_VOID(file->TruncateNow(end.offset));
-  last.size_bytes = end.offset;
-  return {};
+  last.size_bytes -= freed;
+  return file->TruncateNow(last.size_bytes);
 }
 
 /// Rewrites a file in place. After a failed fsync, the kernel may keep a page cached and treat it
@@ -134,7 +144,7 @@ Result<WalEnd> WalRecovery::Finish() {
     if (cut_->offset > kWalHeaderBytes) end_.segments.back().size_bytes = cut_->offset;
   }
   if (reader_.segments().empty() && reader_.leftovers().empty()) return end_;
-  if (!cut_) TRY_VOID(FreeReservedSpace(*disk_, reader_.location(), end_.segments));
+  if (!cut_) TRY_VOID(FreeReservedSpace(*disk_, directory_, reader_.location(), end_));
   TRY_VOID(RemoveEmpty(*disk_, reader_.leftovers(), end_.segments));
   TRY_VOID(
       SyncLast(*disk_, directory_, end_.segments, reader_.known_durable() >= end_.newest.sequence));

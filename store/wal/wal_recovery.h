@@ -22,6 +22,8 @@ struct WalEnd {
   uint64_t records = 0;              // how many records were visited
   std::optional<HistoryId> history;  // no value if there are no segments
   std::vector<WalSegment> segments;  // the segments that are kept, oldest first
+  /// The end of the frames in the last segment, if that has kept its preallocated space. Else 0.
+  uint64_t resume_offset = 0;
 };
 
 /// Replays a log incrementally, then prepares it for appending. Blocks. Read-only until Finish.

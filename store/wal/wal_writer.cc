@@ -58,23 +58,29 @@ std::string WalWriter::PathOf(uint64_t first) const {
 }
 
 Result<void> WalWriter::StartNow(const WalEnd& end, uint64_t first) {
+  const bool resumes = end.resume_offset != 0 && !end.segments.empty() &&
+                       end.history == options_.history && end.reaches + 1 == first;
+  const uint64_t newest = resumes ? end.segments.back().first : first;
   for (const WalSegment& segment : end.segments) {
-    // Skip a segment without records, because the new segment reuses its name.
-    if (segment.first >= first) continue;
+    // The newest segment is added below. A new one reuses the name of a segment without records.
+    if (segment.first >= newest) continue;
     segments_.push_back(
         {segment.path, segment.first, segment.size_bytes, segment.header.newest_time});
     older_bytes_ += segment.size_bytes;
   }
-  const WalHeader header{.history = options_.history,
-                         .first = first,
-                         .synced = first - 1,
-                         .newest_time = end.newest.time_ms};
-  segments_.push_back({PathOf(first), first, 0, header.newest_time});
-  TRY(newest_, disk_.OpenNow(segments_.back().path, Disk::Mode::kCreate));
+  const WalHeader header = resumes ? end.segments.back().header
+                                   : WalHeader{.history = options_.history,
+                                               .first = first,
+                                               .synced = first - 1,
+                                               .newest_time = end.newest.time_ms};
+  segments_.push_back({PathOf(newest), newest, 0, header.newest_time});
+  TRY(newest_,
+      disk_.OpenNow(segments_.back().path, resumes ? Disk::Mode::kWrite : Disk::Mode::kCreate));
   TRY_VOID(newest_->WriteNow(0, EncodeWalHeader(header)));
   TRY_VOID(newest_->SyncNow());
   TRY_VOID(disk_.SyncDirectoryNow(options_.directory));
-  offset_ = allocated_ = kWalHeaderBytes;
+  offset_ = resumes ? end.resume_offset : kWalHeaderBytes;
+  allocated_ = resumes ? end.segments.back().size_bytes : offset_;
   return {};
 }
 
@@ -233,7 +239,7 @@ void WalWriter::ReserveTo(uint64_t end, const SpaceRequest& request) {
 }
 
 /// On a full disk, reserves `bytes` or most of the remaining space, so that other programs cannot
-/// take it. The next startup frees the reservation to get the space that it needs.
+/// take it. The next startup frees what it needs from the reservation.
 void WalWriter::ReserveMinimum(uint64_t bytes) {
   const uint64_t end = offset_ + bytes;
   reserving_ = allocated_ < end && bytes >= options_.reserve_bytes / 256;

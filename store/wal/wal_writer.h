@@ -53,7 +53,7 @@ class WalWriter {
   WalWriter& operator=(const WalWriter&) = delete;
 
   /// Continues the recovered log in a new, durable segment that starts at record `first`. Reserves
-  /// no space yet. Blocks.
+  /// no space yet. If the last segment has kept its space, the log continues there instead. Blocks.
   [[nodiscard]] Result<void> StartNow(const WalEnd& end, uint64_t first);
 
   // The write path. One Sync may run concurrently with one other operation.

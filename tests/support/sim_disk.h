@@ -92,6 +92,9 @@ class SimDisk final : public Disk {
   [[nodiscard]] Result<void> RemoveNow(const std::string& path) override;
   [[nodiscard]] Result<void> SyncDirectoryNow(const std::string& directory) override;
   [[nodiscard]] Result<void> MakeDirectoryNow(const std::string& directory) override;
+  [[nodiscard]] Result<uint64_t> MeasureFreeNow(const std::string& /*directory*/) override {
+    return FreeBytes();
+  }
   [[nodiscard]] Result<std::vector<std::string>> ListNow(const std::string& directory) override;
 
  private:

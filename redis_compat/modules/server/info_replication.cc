@@ -60,9 +60,11 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
     info.Field("replica_promoting", status.promoting ? 1 : 0);
   }
   // Sentinel never promotes a replica with priority 0. A replica is unfit during a full sync (it is
-  // empty), if it is delayed (it would refuse), or if it has stopped following a Redis (it is
-  // stale).
-  const bool unfit = ctx.shard.loading() || status.apply_delay_ms > 0 || status.stopped;
+  // empty), if it is delayed (it would refuse), or if it has stopped following a Redis or has no
+  // disk space left (it is stale).
+  constexpr uint64_t kNextRecordsBytes = uint64_t{1} << 20;
+  const bool unfit = ctx.shard.loading() || status.apply_delay_ms > 0 || status.stopped ||
+                     !ctx.shard.durability().CanAccept(kNextRecordsBytes, LogUse::kLogout);
   info.Field("slave_priority",
              unfit ? "0" : ctx.server.options.Get("replica-priority").value_or("100"));
   info.Field("slave_read_only", 1);

@@ -4,6 +4,7 @@ space. On a small tmpfs, with real processes."""
 
 import contextlib
 import os
+import pathlib
 import subprocess
 import sys
 import tempfile
@@ -195,6 +196,38 @@ class FullDiskTest(InFolder):
             self.assertIsNotNone(client.call("SESSION.GET", staying))
             self.assertIsNone(client.call("SESSION.GET", queued))
             self.server.stop()
+
+    def test_restarts_do_not_give_the_reserve_away(self):
+        with self.small_disk() as mount:
+            client = self.start(folder=mount)
+            tokens = [client.call("SESSION.CREATE", "web", user)[1] for user in range(3)]
+            fill_disk(mount)
+            fill_log(client)
+            segment, = pathlib.Path(mount, "appendonlydir").iterdir()
+            size = segment.stat().st_size
+            for token in tokens:
+                kill(self.server)
+                client = self.start(folder=mount)
+                self.assertGreater(segment.stat().st_size, size - 500_000)
+                fill_disk(mount)
+                self.assertEqual(client.call("SESSION.DESTROY", token), 1)
+            kill(self.server)
+            client = self.start(folder=mount)
+            self.assertEqual([client.call("SESSION.GET", token) for token in tokens], [None] * 3)
+            self.server.stop()
+
+    def test_sentinel_avoids_a_replica_that_has_no_space_to_follow(self):
+        with self.small_disk() as mount, servers.cloakroom() as server:
+            primary = server.connect()
+            self.addCleanup(primary.close)
+            replica = self.start("--replicaof", "127.0.0.1", str(server.port), folder=mount)
+            for line in b"master_link_status:up", b"slave_priority:100":
+                wait_for(lambda line=line: line in replica.call("INFO", "replication"))
+            fill_disk(mount)
+            for _ in range(200):
+                primary.call("SET", "filler", "x" * 100_000)
+            wait_for(lambda: b"slave_priority:0" in replica.call("INFO", "replication"))
+            kill(self.server)
 
     def test_script_that_outgrows_the_log_on_a_full_disk_stops_no_reads(self):
         with self.small_disk() as mount:

@@ -199,6 +199,7 @@ void ElectOutdatedReplica(World& world) {
   Host* const outdated = world.Any(others);
   std::erase(others, outdated);
   std::vector<SimDisk::Files> copies;
+  copies.reserve(others.size());
   for (Host* const host : others) copies.push_back(host->disk.Copy());
   RespClient(world).Insist({"SET", "key", "newest"});
   world.Sleep(1500);
