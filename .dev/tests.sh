@@ -4,7 +4,8 @@
 
 # The build that is tested. `planted` has DCHECKs, and `release` is the one that ./dev run has made.
 tested=${CLOAKROOM_PRESET:-release}
-releases=(dd0d486f 377ed23d 1eed5be8 8550a00d c870e252 998edde0)  # those with clusters, the newest first
+# The releases with clusters, the newest first.
+releases=(e37c607a dd0d486f 377ed23d 1eed5be8 8550a00d c870e252 998edde0)
 long='browser|soak|bench|rare'  # the slow tests that CI leaves out
 not_quick='slow|frameworks|planted|upgrade|chart|systemd|shipped|further'  # not in `./dev test`
 quick_scripts=(-L '^e2e$' -LE "^($not_quick)$")

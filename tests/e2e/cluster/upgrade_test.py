@@ -40,6 +40,11 @@ class UpgradeCase(ShardsCase):
                  and primary_of(nodes) is not last)
         return last, others
 
+    def promote(self, node: Node, nodes: list[Node]) -> None:
+        wait_for(lambda: self.connect(node).raw("CLUSTER", "FAILOVER")
+                 and primary_of(nodes) is node)
+        wait_for(lambda: are_whole(nodes))
+
     def join_one(self, member: Node) -> Node:
         node = Node()
         self.addCleanup(self.end, node)
@@ -130,6 +135,19 @@ class SessionLimits(SeveralShards):
                 call("SESSION.PUT", "web", old, "")
                 call("SESSION.ROTATE", old, "TO", new, "USER", node.port)
                 self.assertEqual(len(call("SESSION.LIST", "web", node.port)[1]), min(number + 1, 3))
+
+
+class From070(SessionLimits):
+    def test_failovers_between_versions_keep_sessions_and_logouts(self) -> None:
+        last, others = self.upgrade_all_but_one()
+        nodes = [last, *others]
+        kept = last.insist("SESSION.CREATE", "web", "ana")[1]
+        for node in last, others[0]:
+            ended = node.insist("SESSION.CREATE", "web", "ben")[1]
+            self.assertEqual(node.insist("SESSION.DESTROY", ended), 1)
+            self.promote(node, nodes)
+            self.assertIsNotNone(node.insist("SESSION.GET", kept))
+            self.assertIsNone(node.insist("SESSION.GET", ended))
 
 
 class From060(SessionLimits):
@@ -240,11 +258,6 @@ class From050(SessionLimits):
         last.server.stop()
         last.start()
         wait_for(lambda: self.connect(last).raw("SESSION.REMEMBER", token, 600).startswith(b"*"))
-
-    def promote(self, node: Node, nodes: list[Node]) -> None:
-        wait_for(lambda: self.connect(node).raw("CLUSTER", "FAILOVER")
-                 and primary_of(nodes) is node)
-        wait_for(lambda: are_whole(nodes))
 
 
 class From040(SessionLimits):
