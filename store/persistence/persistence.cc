@@ -71,7 +71,7 @@ Result<void> Persistence::Open() {
 Result<bool> Persistence::Load() {
   CHECK(loading());
   if (jobs_.takes_first()) {
-    TRY(const bool more, jobs_.StepFirst());
+    TRY(const bool more, StepFirstSnapshot());
     if (more) return true;
   } else {
     TRY(const bool more, loading_->Step());
@@ -85,6 +85,20 @@ Result<bool> Persistence::Load() {
   }
   TRY_VOID(EndLoading());
   return false;
+}
+
+/// The server cannot start without this snapshot, so the copy of the sessions gives way to it.
+Result<bool> Persistence::StepFirstSnapshot() {
+  Result<bool> more = jobs_.StepFirst();
+  if (more || more.error().code != Code::kNoSpace || !loading_->loaded().has_session_copy ||
+      !disk_.RemoveNow(fmt::format("{}/{}", options_.directory, kWithSessionsName)))
+    return more;
+  Log(LogLevel::kWarning,
+      "Removed {} again, because the disk has no space for it beside the new snapshot. Only a "
+      "backup can bring the sessions back",
+      kWithSessionsName);
+  TRY_VOID(jobs_.BeginFirst());
+  return true;
 }
 
 Result<void> Persistence::LoadNow() {
@@ -109,7 +123,11 @@ Result<void> Persistence::EndLoading() {
   started_ = true;
   // The previous process may have died between renaming a snapshot and syncing the directory.
   TRY_VOID(disk_.SyncDirectoryNow(options_.directory));
-  if (options_.keeps()) TRY_VOID(directory_.SaveClock());
+  if (Result<void> saved = options_.keeps() ? directory_.SaveClock() : Result<void>(); !saved) {
+    // A start that never serves loses no logout.
+    if (state.was_saved) static_cast<void>(SetPastMark(disk_, options_.directory, false));
+    return saved;
+  }
   state_given_ = state.is_given;
   is_marked_past_ = state.is_marked_past;
   if (!options_.log) {

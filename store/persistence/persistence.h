@@ -177,6 +177,7 @@ class Persistence {
   [[nodiscard]] size_t BufferBytes() const { return log_.BufferBytes() + jobs_.BufferBytes(); }
 
  private:
+  [[nodiscard]] Result<bool> StepFirstSnapshot();
   [[nodiscard]] Result<void> EndLoading();
   bool UpdatePastMark();
   void RecordSavedStop();

@@ -267,6 +267,7 @@ void StateLoading::SkipLostIds() {
 void StateLoading::MarkRunWithoutLog() {
   if (loaded_.is_marked_past || loaded_.recovered.newest.sequence == 0) return;
   loaded_.is_marked_past = SetPastMark(disk_, directory_.path(), true).has_value();
+  loaded_.was_saved = loaded_.is_marked_past;
   if (!loaded_.is_marked_past && past_cause_.empty())
     past_cause_ = "the data is in a directory that cannot record how the last run has ended";
 }
@@ -305,6 +306,7 @@ bool StateLoading::StepSessionCopy() {
         path, more.error().message));
     return false;
   }
+  loaded_.has_session_copy = true;
   LeaveOutSessions(fmt::format(
       "The sessions stay in {0} until you delete it, or another start leaves out sessions. To keep "
       "them, start in an empty --dir with --restore {0} --restore-revoked no (for several shards, "

@@ -45,11 +45,13 @@ class StateLoading {
   [[nodiscard]] Result<void> ResumeTime();
 
   struct Loaded {
-    Recovered recovered;          // `history` has no value for an imported state
-    bool new_history = false;     // the marker of MarkNewHistory is set
-    bool needs_snapshot = false;  // a snapshot must be durable before the log continues
-    bool is_marked_past = false;  // the marker of SetPastMark is set
-    bool is_given = false;        // the operator chose this state over the newest one
+    Recovered recovered;            // `history` has no value for an imported state
+    bool new_history = false;       // the marker of MarkNewHistory is set
+    bool needs_snapshot = false;    // a snapshot must be durable before the log continues
+    bool is_marked_past = false;    // the marker of SetPastMark is set
+    bool was_saved = false;         // the marker is only for this run, because the last stop saved
+    bool has_session_copy = false;  // this start has written kWithSessionsName
+    bool is_given = false;          // the operator chose this state over the newest one
   };
   [[nodiscard]] const Loaded& loaded() const { return loaded_; }
   [[nodiscard]] const LoadingStatus& status() const { return status_; }

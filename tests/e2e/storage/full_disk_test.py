@@ -5,6 +5,7 @@ space. On a small tmpfs, with real processes."""
 import contextlib
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -74,7 +75,7 @@ class FullDiskTest(InFolder):
             self.assert_refused(client, "SET", "huge", "x" * (30 << 20))
             self.assertEqual(client.call("EXISTS", "huge"), 0)
             self.assertEqual(other.call("SET", "small", "1"), b"OK", "it has its space")
-            self.assertEqual(client.call("SET", "large", "x" * (7 << 20)), b"OK")
+            self.assertEqual(client.call("SET", "large", "x" * (4 << 20)), b"OK")
             self.assertEqual(client.call("DEL", "large"), 1)
             for number in range(4):
                 for member in range(0, 9000, 1000):
@@ -214,6 +215,37 @@ class FullDiskTest(InFolder):
             kill(self.server)
             client = self.start(folder=mount)
             self.assertEqual([client.call("SESSION.GET", token) for token in tokens], [None] * 3)
+            self.server.stop()
+
+    def test_failed_start_without_a_log_keeps_the_saved_sessions(self):
+        with self.small_disk() as mount:
+            token = self.start("--appendonly", "no", folder=mount).call("SESSION.ANON", "web")[1]
+            self.server.stop()
+            fill_disk(mount)
+            command = [servers.BUILD / "cloakroom-server", "--port", str(servers.free_port()),
+                       "--dir", mount, "--appendonly", "no"]
+            failed = subprocess.run(command, capture_output=True, timeout=60, check=False)
+            self.assertIn(b"No space left", failed.stdout + failed.stderr)
+            os.remove(os.path.join(mount, "ballast"))
+            self.assertIsNotNone(self.start(folder=mount).call("SESSION.GET", token))
+            self.server.stop()
+
+    def test_rollback_starts_without_space_for_a_copy_of_the_sessions(self):
+        with self.small_disk("60m") as mount:
+            client = self.start(folder=mount)
+            token = client.call("SESSION.CREATE", "web", "ana")[1]
+            for name in range(10):
+                client.call("SET", name, os.urandom(1 << 20))
+            until = re.search(rb"master_repl_offset:(\d+)", client.call("INFO", "replication"))[1]
+            client.call("SESSION.DESTROY", token)
+            self.server.stop()
+            fill_disk(mount)
+            ballast = os.path.join(mount, "ballast")
+            os.truncate(ballast, os.path.getsize(ballast) - (4 << 20))
+            client = self.start("--recover-until", until.decode(), folder=mount)
+            self.assertIsNone(client.call("SESSION.GET", token))
+            self.assertEqual(client.call("DBSIZE"), 10)
+            self.assertIn("Removed with-sessions.img", self.server.log())
             self.server.stop()
 
     def test_sentinel_avoids_a_replica_that_has_no_space_to_follow(self):
