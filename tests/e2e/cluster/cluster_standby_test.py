@@ -40,6 +40,8 @@ class StandbyTest(StandbyCase):
 
     def await_superseded(self, node: Node) -> None:
         wait_for(lambda: warns(node, "This cluster is the old one"))
+        # That warning may be another node's.
+        wait_for(lambda: "This cluster is the old one" in node.server.log())
         self.assertRaisesRegex(ReplyError, "^CLUSTERDOWN .*old one", node.call, "GET", "key")
         self.assertFalse(self.is_ready(node))
         self.assertIn(b"cluster_state:fail", node.call("CLUSTER", "INFO"))
