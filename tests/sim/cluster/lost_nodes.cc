@@ -7,7 +7,9 @@
 #include <vector>
 
 #include "redis_compat/command/cluster/cluster_names.h"
+#include "redis_compat/config/settings.h"
 #include "store/base/check.h"
+#include "store/shard/shard.h"
 #include "tests/sim/cluster/resp_client.h"
 
 namespace cloakroom {
