@@ -261,7 +261,8 @@ class ClusterRecoveryTest(ShardsCase):
         self.assertEqual(self.live(crashed, (kept, ended)), {kept})
 
         for node in nodes:
-            node.call("SAVE")
+            # A node that has just resynced may still be saving its first snapshot.
+            wait_for(lambda node=node: self.connect(node).raw("SAVE") == b"+OK\r\n")
         for node in nodes:
             node.kill()
         self.assertEqual(self.recovered_sessions([kept], "--recover-from", crashed.folder), set())
