@@ -7,7 +7,6 @@
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/cluster/topology/topology.h"
-#include "store/persistence/past_sessions.h"
 #include "store/persistence/rollback_mark.h"
 
 namespace cloakroom {
@@ -122,24 +121,10 @@ Result<void> ClusterReplica::BeginHistory(uint64_t epoch) {
 WriteBatch ClusterReplica::RevokeIfOutdated() const {
   const auto& replicas = member_->topology()->ShardWith(member_->node())->replicas;
   const auto own = std::ranges::find(replicas, member_->node(), &ShardReplica::node);
-  WriteBatch batch;
   if (!own->LacksLogouts(shard_.newest().epoch) || InjectBug(Bug::kOutdatedKeepsSessions))
-    return batch;
-  const uint64_t count = RevokePastSessions(shard_.keys(), shard_.now(), batch);
-  if (count == 0) return batch;
-  constexpr std::string_view kCause =
-      "this node was out of sync, and has the newest data that is left";
-  const Persistence* const persistence = replication_.persistence();
-  if (persistence != nullptr && !persistence->options().restore_revoked) {
-    LogSessionsKept(kCause);
     return {};
-  }
-  LogSessionsLeftOut(count, kCause,
-                     fmt::format("The sessions stay in its data directory until newer snapshots "
-                                 "replace them. To keep them, restart all nodes of the shard with "
-                                 "--recover-until {} --restore-revoked no",
-                                 shard_.newest().sequence));
-  return batch;
+  return replication_.RevokeOutdatedSessions(
+      "this node was out of sync, and has the newest data that is left");
 }
 
 void ClusterReplica::SetServing(bool serves) {

@@ -64,7 +64,7 @@ void ReplicaLink::ResumeReading() {
 
 void ReplicaLink::Received(size_t size_bytes) {
   last_contact_us_ = env_.clock.MonotonicUs();
-  // After a pause of this process, the bytes may have been waiting since the pause began.
+  // After a pause of this process or of its reading, the bytes may have been waiting since then.
   arrived_us_ = last_contact_us_ - listened_us_ > kPauseUs ? listened_us_ : last_contact_us_;
   session_->Receive({space_.data(), size_bytes});
   if (session_->waiting_bytes() > kWaitingMax) {
@@ -107,7 +107,7 @@ bool ReplicaLink::Step(int64_t slice_us) {
     if (!was_online) Log(LogLevel::kNotice, "In sync with the primary");
     if (target_.newest().sequence >= session_->primary_newest()) {
       caught_up_us_ = std::max(caught_up_us_, last_contact_us_ - session_->behind_ms() * 1000);
-      if (const std::optional<TimeMs> lost_ms = session_->lost_ms())
+      if (const std::optional<TimeMs> lost_ms = session_->lost_ms(); lost_ms && !more)
         in_sync_us_ = arrived_us_ - *lost_ms * 1000;
     }
   }
@@ -180,7 +180,7 @@ int64_t ReplicaLink::ConfirmedUs() const {
 }
 
 void ReplicaLink::Housekeep() {
-  listened_us_ = std::exchange(housekept_us_, env_.clock.MonotonicUs());
+  if (reading_) listened_us_ = std::exchange(housekept_us_, env_.clock.MonotonicUs());
   const bool waits = connecting_ != nullptr || stream_ != nullptr;
   if (!waits || lost_) return;
   // Do not time out the primary while this node has paused reading.

@@ -8,6 +8,7 @@
 #include "store/base/log.h"
 #include "store/env/process_id.h"
 #include "store/op/op_databases.h"
+#include "store/persistence/past_sessions.h"
 
 namespace cloakroom {
 namespace {
@@ -135,6 +136,7 @@ void Replication::FollowOver(std::unique_ptr<ReplicaLink> link) {
 }
 
 void Replication::Unfollow() {
+  starved_us_.reset();
   diverged_.Stop();
   link_.reset();
 }
@@ -189,9 +191,12 @@ bool Replication::Receive() {
     return false;
   // If the disk is full, stop reading and leave the records on the primary.
   const size_t bytes = link_->session() == nullptr ? 0 : link_->session()->waiting_bytes();
-  const bool reads =
-      !delay_.promoting() && (syncing_ || link_->found_redis() || delay_.CanTake(bytes));
-  const bool more = reads && link_->Step(kSliceUs);
+  const bool lacks_capacity =
+      !delay_.promoting() && !syncing_ && !link_->found_redis() && !delay_.CanTake(bytes);
+  if (lacks_capacity && bytes > 0 && shard_.durability().ReserveLogSpace(bytes) == LogSpace::kNo)
+    starved_us_ = env_.clock.MonotonicUs();
+  const bool more = !lacks_capacity && !delay_.promoting() && link_->Step(kSliceUs);
+  if (link_->in_sync_us() > starved_us_) starved_us_.reset();
   return (!syncing_ && delay_.Step(*link_, kSliceUs)) || more;
 }
 
@@ -216,7 +221,24 @@ Result<void> Replication::TakeOverFrom(const Hello& primary) {
     return Fail(Code::kUnavailable, "the replica has record {} of this history, which ends at {}",
                 common.value_or(0), primary.last);
   if (!is_replica()) return {};  // The request is a retry, and this node has already taken over.
+  if (needed == primary.last) starved_us_.reset();
   return director_->TakeOverFrom(primary);
+}
+
+WriteBatch Replication::RevokeOutdatedSessions(std::string_view cause) const {
+  WriteBatch batch;
+  const uint64_t count = RevokePastSessions(shard_.keys(), shard_.now(), batch);
+  if (count == 0) return batch;
+  if (persistence_ != nullptr && !persistence_->options().restore_revoked) {
+    LogSessionsKept(cause);
+    return {};
+  }
+  LogSessionsLeftOut(count, cause,
+                     fmt::format("The sessions stay in its data directory until newer snapshots "
+                                 "replace them. To keep them, restart it, or in a cluster all "
+                                 "nodes of the shard with --recover-until {} --restore-revoked no",
+                                 shard_.newest().sequence));
+  return batch;
 }
 
 void Replication::Housekeep() {

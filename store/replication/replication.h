@@ -157,6 +157,11 @@ class Replication final : public ReplicaTarget {
   [[nodiscard]] std::unique_ptr<ReplicaLink> MakeLink(const PeerAddress& peer);
   /// Starts retaining records in memory for replicas.
   void KeepBacklog();
+  /// Whether this replica has stopped for lack of disk space, and has not caught up since.
+  [[nodiscard]] bool is_starved() const { return starved_us_.has_value(); }
+  /// Returns the first batch for a new primary that lacks confirmed logouts because of `cause`. See
+  /// past_sessions.h.
+  [[nodiscard]] WriteBatch RevokeOutdatedSessions(std::string_view cause) const;
   /// Begins a new history in the current epoch.
   [[nodiscard]] Result<void> BeginHistory();
   /// Aborts any full resync. A partial snapshot is not a valid state, so the node becomes empty.
@@ -204,6 +209,7 @@ class Replication final : public ReplicaTarget {
   PersistedLineage lineage_;
   bool keeps_backlog_ = false;
   bool syncing_ = false;
+  std::optional<int64_t> starved_us_;  // when a record last found no disk space
   ReplicationStreams streams_;
   DivergedStates diverged_;
   std::unique_ptr<ReplicaLink> link_;  // in the role kReplica: the connection to the primary

@@ -184,12 +184,15 @@ Result<void> StandaloneRole::PromoteAs(const std::optional<FailoverRole>& role) 
   const uint64_t first = shard_.newest().sequence + 1;
   const uint64_t epoch = lineage_.NewestEpoch() + 1;
   TRY_VOID(lineage_.Set(lineage_.Branch(epoch), role));
+  const bool is_starved = replication_.is_starved();
   replication_.Unfollow();
   failover_.SetRole(Role::kPrimary);
   shard_.EndFollowing();
   if (shard_.blank()) shard_.BeginState();
   shard_.BeginIteration();
-  shard_.BeginEpoch(epoch);
+  constexpr std::string_view kCause =
+      "this replica had stopped following because its disk was full";
+  shard_.BeginEpoch(epoch, is_starved ? replication_.RevokeOutdatedSessions(kCause) : WriteBatch());
   replication_.streams().DropGreeted("this node was promoted");
   delay.StopPromoting();
   Log(LogLevel::kNotice,
