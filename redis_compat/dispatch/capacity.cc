@@ -21,9 +21,7 @@ constexpr size_t kQueuedWhileFullBytesMax = size_t{4} << 20;
 
 Result<void> ReserveLog(Shard& shard, ClientState& client, uint64_t bytes) {
   const LogSpace log_space = shard.durability().ReserveLogSpace(bytes);
-  if (log_space == LogSpace::kYes ||
-      (log_space == LogSpace::kLater && (client.origin.is_script || client.multi.in_exec)))
-    return {};
+  if (log_space == LogSpace::kYes) return {};
   if (log_space == LogSpace::kLater || client.wait.has_effect())
     return client.wait.Suspend(await::Capacity{.log_bytes = bytes});
   return Fail(Code::kRefused, "{}", shard.durability().log_denial());
@@ -197,16 +195,12 @@ Result<void> EnsureMemory(Shard& shard, CommandContext& ctx, Args args, Reply& r
 
 Result<void> EnsureLogSpace(Shard& shard, const CommandContext& ctx, Args args) {
   if ((ctx.command.spec->flags & kWrite) == 0) return {};
+  const uint64_t bytes = ctx.batch.bytes().size() * ctx.batches;
   // The arguments alone do not tell: stores also save new anonymous sessions with LOGOUT.
-  if (ctx.ends_login &&
-      shard.HasLogSpace(ctx.batch.bytes().size(), LogUseOf(ctx.client, *ctx.command.spec, args)))
+  if (ctx.ends_login && shard.HasLogSpace(bytes, LogUseOf(ctx.client, *ctx.command.spec, args)))
     return {};
-  // A dry run cannot predict how much a sparse HyperLogLog logs, because that grows with each
-  // earlier addition in the transaction. Nor can it predict what a consumer group delivers.
-  if (ctx.client.multi.in_exec && !ctx.client.origin.is_script &&
-      ctx.command.spec->group != "hyperloglog" && ctx.command.spec->group != "stream")
-    return Fail(Code::kRefused, "{}", shard.durability().log_denial());
-  return ReserveLog(shard, ctx.client, ctx.batch.bytes().size());
+  if (ctx.client.multi.in_exec) return shard.ClaimLogSpaceNow(bytes);
+  return ReserveLog(shard, ctx.client, bytes);
 }
 
 Result<void> EnsureQueueFits(Shard& shard, const CommandContext& ctx) {

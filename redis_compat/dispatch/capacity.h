@@ -40,10 +40,9 @@ inline constexpr size_t kBatchCopies = 3;
                                         size_t start);
 
 /// Reserves log space for the batch. The client waits while the log is extended, because a record
-/// without space would delay all later replies. EXEC reserves in advance, so a queued command that
-/// needs more is refused; a script or HyperLogLog command only if the disk is known to be full.
-/// Reads are exempt: they log little, and nothing while writes are refused. A logout may use the
-/// log's reserve.
+/// without space would delay all later replies. A transaction or script cannot wait, so if it needs
+/// more than it has reserved in advance, the event loop blocks for the disk. Reads are exempt: they
+/// log little, and nothing while writes are refused. A logout may use the log's reserve.
 [[nodiscard]] Result<void> EnsureLogSpace(Shard& shard, const CommandContext& ctx, Args args);
 
 /// Reserves memory and log space for the client's whole queue, before EXEC runs any of it.

@@ -202,11 +202,11 @@ struct Executor::CallState {
   if (shard_.budgets().limited() && done && !call.client.multi.in_exec &&
       MayGrow(*call.command.spec) && !ctx.needs_no_memory) [[unlikely]] {
     // Reserve log space first, so that nothing is evicted for a write that a full log would reject.
-    if (!FitsLog()) done = EnsureLogSpace(shard_, ctx, call.args);
+    if (!FitsLog(ctx.batches)) done = EnsureLogSpace(shard_, ctx, call.args);
     if (done) done = EnsureMemory(shard_, ctx, call.args, reply, call.start);
     reply.Flush();  // EnsureMemory may have rerun the handler, which wrote a new reply
   }
-  if (done && !FitsLog()) [[unlikely]]
+  if (done && !FitsLog(ctx.batches)) [[unlikely]]
     done = EnsureLogSpace(shard_, ctx, call.args);
   return done;
 }

@@ -112,8 +112,8 @@ class Executor {
   [[nodiscard]] Result<void> RunHandler(const CallState& call, CommandContext& ctx, Reply& reply);
   void CommitOrFail(CallState& call, CommandContext& ctx, const Result<void>& done);
   void Report(const CallState& call, const CommandContext& ctx);
-  [[nodiscard]] bool FitsLog() const {
-    return batch_.empty() || shard_.HasLogSpace(batch_.bytes().size());
+  [[nodiscard]] bool FitsLog(uint32_t batches) const {
+    return batch_.empty() || shard_.HasLogSpace(batch_.bytes().size() * batches);
   }
   std::optional<SessionKey> AskForFirstUse(CommandContext& ctx);
   void AskForEarlierUse(const CommandContext& ctx);

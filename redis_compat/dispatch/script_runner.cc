@@ -221,7 +221,7 @@ bool ScriptRunner::AwaitsSlots(const ClientState& client, const ScriptCall& call
 }
 
 /// Reserves as much log space as the script's arguments need, and makes the client wait for it.
-/// Larger records of the script delay its reply, and are refused only if the disk is full.
+/// EnsureLogSpace takes the rest as the script writes.
 Result<void> ScriptRunner::AwaitLogSpace(ClientState& client, const ScriptCall& call) {
   if (in_exec_ || call.reads_only || parts_.shard.following()) return {};
   uint64_t bytes = kLoggedBesidesCommand;

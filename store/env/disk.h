@@ -55,12 +55,14 @@ class DiskFile {
   /// Truncates or zero-extends the file to `size_bytes`, and releases space reserved beyond that.
   virtual void Truncate(uint64_t size_bytes, Done done) = 0;
 
-  // Blocking operations, for startup and tools.
+  // Blocking operations, for startup, tools and callers that cannot wait.
 
   /// Reads into `space` at `offset` and returns the byte count, which is short only at end of file.
   [[nodiscard]] virtual Result<size_t> ReadNow(uint64_t offset, std::span<char> space) = 0;
   [[nodiscard]] virtual Result<void> WriteNow(uint64_t offset, std::string_view bytes) = 0;
   [[nodiscard]] virtual Result<void> SyncNow() = 0;
+  /// Like Allocate with Fill::kNothing. It may run beside any other operation.
+  [[nodiscard]] virtual Result<void> AllocateNow(uint64_t end) = 0;
   [[nodiscard]] virtual Result<void> TruncateNow(uint64_t size_bytes) = 0;
   [[nodiscard]] virtual Result<uint64_t> SizeNow() = 0;
 

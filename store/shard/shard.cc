@@ -333,6 +333,11 @@ bool Shard::HasLogSpace(uint64_t bytes, LogUse use) const {
   return journal == nullptr || journal->HasSpace(bytes + open_ops_.size(), use);
 }
 
+Result<void> Shard::ClaimLogSpaceNow(uint64_t bytes) {
+  GroupCommit* const journal = durability_.journal();
+  return journal == nullptr ? Result<void>() : journal->ClaimSpaceNow(bytes + open_ops_.size());
+}
+
 uint64_t Shard::Reached(AckLevel level) const {
   if (level == AckLevel::kMemory) return log_.last();
   if (level < AckLevel::kReplicas) return durability_.Reached(level);

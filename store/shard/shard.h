@@ -150,6 +150,8 @@ class Shard {
   /// Whether `bytes` of ops, plus those of the open record, fit in the space that the log has
   /// reserved for `use`. An open record counts at least as LogUse::kBegun. O(1).
   [[nodiscard]] bool HasLogSpace(uint64_t bytes, LogUse use = LogUse::kOrdinary) const;
+  /// Takes log space for `bytes` more, where HasLogSpace is false. See GroupCommit::ClaimSpaceNow.
+  [[nodiscard]] Result<void> ClaimLogSpaceNow(uint64_t bytes);
 
   // Memory.
 

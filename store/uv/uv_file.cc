@@ -184,6 +184,8 @@ Result<void> UvFile::SyncNow() {
   return Fail(Code::kSyncFailed, "cannot sync {}: {}", path_, std::strerror(lost));
 }
 
+Result<void> UvFile::AllocateNow(uint64_t end) { return cloakroom::Allocate(fd_, 0, end, path_); }
+
 Result<void> UvFile::TruncateNow(uint64_t size_bytes) {
   reserved_end_ = 0;
   while (ftruncate(fd_, static_cast<off_t>(size_bytes)) != 0)

@@ -323,6 +323,13 @@ LogSpace GroupCommit::ReserveSpace(uint64_t bytes) {
   return LogSpace::kLater;
 }
 
+Result<void> GroupCommit::ClaimSpaceNow(uint64_t bytes) {
+  if (dead_) return {};
+  if (!refusal_.empty()) return cloakroom::Fail(Code::kRefused, "{}", refusal_);
+  const Result<void> claimed = writer_.ClaimNow(PendingBytes() + bytes + kFramesBytes);
+  return claimed ? claimed : cloakroom::Fail(Code::kRefused, "{}", claimed.error().message);
+}
+
 bool GroupCommit::IsOutOfSpace() const {
   if (refusal_.empty()) [[likely]]
     return false;

@@ -88,12 +88,15 @@ class GroupCommit {
   /// reserves more space. kNo: the disk is full, and the reservation is not retried for a
   /// second.
   [[nodiscard]] LogSpace ReserveSpace(uint64_t bytes);
+  /// Makes sure that a record of `bytes` will get its space, for a caller that cannot wait for
+  /// ReserveSpace. Blocks. Fails with kRefused.
+  [[nodiscard]] Result<void> ClaimSpaceNow(uint64_t bytes);
   /// A message that explains why ReserveSpace returned kNo.
   [[nodiscard]] const std::string& denied_reason() const;
   /// A message that explains why writes are refused. Empty while they are accepted.
   [[nodiscard]] const std::string& refusal() const { return refusal_; }
-  /// Whether accepted records cannot be written because the disk is full. That happens if a script
-  /// has outgrown the reserved space, or the file system has not kept it.
+  /// Whether accepted records cannot be written because the disk is full. That happens if the file
+  /// system has not kept the reserved space.
   [[nodiscard]] bool IsOutOfSpace() const;
   /// Whether the disk lags so much that commands should pause until the `changed` event.
   [[nodiscard]] bool Congested() const;

@@ -10,6 +10,9 @@
 namespace cloakroom {
 namespace {
 
+constexpr uint64_t kNearlyFullBytes = uint64_t{8} << 20;
+constexpr uint64_t kRewriteBytes = uint64_t{1} << 20;
+
 /// Truncates the log at `location`. If power fails midway, the log ends at or after that point.
 Result<void> Cut(Disk& disk, const std::string& directory, const std::vector<WalSegment>& segments,
                  WalReader::Location location) {
@@ -36,12 +39,21 @@ Result<void> RemoveEmpty(Disk& disk, const std::vector<WalSegment>& leftovers,
   return {};
 }
 
+/// Overwrites a torn tail with zeros, which keeps its disk space, unlike Cut.
+Result<void> Erase(Disk& disk, const WalSegment& segment, uint64_t offset) {
+  TRY(const DiskFilePtr file, disk.OpenNow(segment.path, Disk::Mode::kWrite));
+  const std::string zeros(kRewriteBytes, '\0');
+  for (; offset < segment.size_bytes; offset += kRewriteBytes)
+    TRY_VOID(
+        file->WriteNow(offset, std::string_view(zeros).substr(0, segment.size_bytes - offset)));
+  return file->SyncNow();
+}
+
 /// Frees the log space that the previous process preallocated. A nearly full disk gets back only
 /// what the startup needs, because another program could take the reserve for logouts. The log then
 /// continues in the same segment.
 Result<void> FreeReservedSpace(Disk& disk, const std::string& directory, WalReader::Location at,
                                WalEnd& end) {
-  constexpr uint64_t kNearlyFullBytes = uint64_t{8} << 20;
   constexpr uint64_t kStartupBytes = uint64_t{128} << 10;
   if (at.segment >= end.segments.size()) return {};
   WalSegment& last = end.segments[at.segment];
@@ -62,11 +74,10 @@ Result<void> FreeReservedSpace(Disk& disk, const std::string& directory, WalRead
 /// Rewrites a file in place. After a failed fsync, the kernel may keep a page cached and treat it
 /// as clean. Only rewriting the page ensures that the next fsync writes it to disk.
 Result<void> WriteAgain(DiskFile& file) {
-  constexpr uint64_t kPieceBytes = uint64_t{1} << 20;
   TRY(const uint64_t size, file.SizeNow());
   std::string piece;
   for (uint64_t at = 0; at < size; at += piece.size()) {
-    piece.resize(std::min(kPieceBytes, size - at));
+    piece.resize(std::min(kRewriteBytes, size - at));
     TRY(const size_t got, file.ReadNow(at, piece));
     if (got < piece.size()) return Fail(Code::kIo, "the log became shorter while it was read");
     // Skip the preallocated zeros after the last record.
@@ -130,21 +141,26 @@ Result<bool> WalRecovery::Step(uint64_t bytes, Visit visit) {
 }
 
 Result<WalEnd> WalRecovery::Finish() {
-  if (const auto& torn = reader_.torn()) {
-    cut_ = {torn->segment, torn->offset};
-    Log(LogLevel::kWarning, "The log's tail is torn: {} at offset {}: {}. {} bytes are dropped.",
-        reader_.segments()[torn->segment].path, torn->offset, torn->reason,
-        BytesFrom(reader_.segments(), *cut_));
-  }
   end_.history = reader_.history();
   end_.segments = reader_.segments();
+  WalReader::Location frames_end = reader_.location();
+  if (const auto& torn = reader_.torn()) {
+    frames_end = {torn->segment, torn->offset};
+    Log(LogLevel::kWarning, "The log's tail is torn: {} at offset {}: {}. {} bytes are dropped.",
+        reader_.segments()[torn->segment].path, torn->offset, torn->reason,
+        BytesFrom(reader_.segments(), frames_end));
+    const bool keeps_space =
+        torn->segment + 1 == end_.segments.size() && torn->offset >= kWalHeaderBytes &&
+        disk_->MeasureFreeNow(directory_).value_or(kNearlyFullBytes) < kNearlyFullBytes;
+    if (!keeps_space || !Erase(*disk_, end_.segments.back(), torn->offset)) cut_ = frames_end;
+  }
   if (cut_) {
     TRY_VOID(Cut(*disk_, directory_, end_.segments, *cut_));
     end_.segments.resize(cut_->segment + (cut_->offset > kWalHeaderBytes ? 1 : 0));
     if (cut_->offset > kWalHeaderBytes) end_.segments.back().size_bytes = cut_->offset;
   }
   if (reader_.segments().empty() && reader_.leftovers().empty()) return end_;
-  if (!cut_) TRY_VOID(FreeReservedSpace(*disk_, directory_, reader_.location(), end_));
+  if (!cut_) TRY_VOID(FreeReservedSpace(*disk_, directory_, frames_end, end_));
   TRY_VOID(RemoveEmpty(*disk_, reader_.leftovers(), end_.segments));
   TRY_VOID(
       SyncLast(*disk_, directory_, end_.segments, reader_.known_durable() >= end_.newest.sequence));

@@ -60,28 +60,32 @@ std::string WalWriter::PathOf(uint64_t first) const {
 Result<void> WalWriter::StartNow(const WalEnd& end, uint64_t first) {
   const bool resumes = end.resume_offset != 0 && !end.segments.empty() &&
                        end.history == options_.history && end.reaches + 1 == first;
-  const uint64_t newest = resumes ? end.segments.back().first : first;
   for (const WalSegment& segment : end.segments) {
-    // The newest segment is added below. A new one reuses the name of a segment without records.
-    if (segment.first >= newest) continue;
+    if (resumes && &segment == &end.segments.back()) {
+      offset_ = end.resume_offset;
+      allocated_ = segment.size_bytes;
+      return OpenNewestNow(segment.header, Disk::Mode::kWrite);
+    }
+    // The new segment reuses the name of a segment without records.
+    if (segment.first >= first) continue;
     segments_.push_back(
         {segment.path, segment.first, segment.size_bytes, segment.header.newest_time});
     older_bytes_ += segment.size_bytes;
   }
-  const WalHeader header = resumes ? end.segments.back().header
-                                   : WalHeader{.history = options_.history,
-                                               .first = first,
-                                               .synced = first - 1,
-                                               .newest_time = end.newest.time_ms};
-  segments_.push_back({PathOf(newest), newest, 0, header.newest_time});
-  TRY(newest_,
-      disk_.OpenNow(segments_.back().path, resumes ? Disk::Mode::kWrite : Disk::Mode::kCreate));
+  offset_ = allocated_ = kWalHeaderBytes;
+  return OpenNewestNow({.history = options_.history,
+                        .first = first,
+                        .synced = first - 1,
+                        .newest_time = end.newest.time_ms},
+                       Disk::Mode::kCreate);
+}
+
+Result<void> WalWriter::OpenNewestNow(const WalHeader& header, Disk::Mode mode) {
+  segments_.push_back({PathOf(header.first), header.first, 0, header.newest_time});
+  TRY(newest_, disk_.OpenNow(segments_.back().path, mode));
   TRY_VOID(newest_->WriteNow(0, EncodeWalHeader(header)));
   TRY_VOID(newest_->SyncNow());
-  TRY_VOID(disk_.SyncDirectoryNow(options_.directory));
-  offset_ = resumes ? end.resume_offset : kWalHeaderBytes;
-  allocated_ = resumes ? end.segments.back().size_bytes : offset_;
-  return {};
+  return disk_.SyncDirectoryNow(options_.directory);
 }
 
 // Writing records to the log
@@ -148,7 +152,7 @@ void WalWriter::Adopt() {
   segments_.push_back({making_->path, header.first, 0, header.newest_time});
   names_unsynced_ = !InjectBug(Bug::kSkipsDirectorySync);
   offset_ = kWalHeaderBytes;
-  forgotten_ = 0;
+  forgotten_ = claimed_ = 0;
   allocated_ = can_reserve_ ? making_->end : offset_;
   EndMaking({});
 }
@@ -216,6 +220,15 @@ void WalWriter::Reserve(uint64_t ahead, uint64_t asked) {
   reserving_ = true;
   denied_ = 0;
   ReserveTo(full_ ? wanted + asked : std::max(wanted + asked, generous), {wanted, asked});
+}
+
+Result<void> WalWriter::ClaimNow(uint64_t ahead) {
+  const uint64_t wanted = offset_ + ahead + options_.AheadBytes();
+  if (!can_reserve_ || wanted <= claimed_) return {};
+  const uint64_t end = wanted + options_.reserve_bytes / 4;  // spares the next calls the disk
+  TRY_VOID(newest_->AllocateNow(end));
+  claimed_ = end;
+  return {};
 }
 
 void WalWriter::ReserveTo(uint64_t end, const SpaceRequest& request) {

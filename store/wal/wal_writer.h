@@ -82,6 +82,8 @@ class WalWriter {
 
   /// Reserves space for `ahead` pending bytes plus AheadBytes, and `asked` more if available.
   void Reserve(uint64_t ahead, uint64_t asked = 0);
+  /// Takes the disk space that Reserve(ahead) will need, so that it cannot fail later. Blocks.
+  [[nodiscard]] Result<void> ClaimNow(uint64_t ahead);
   /// The `asked` amount that the last Reserve was denied, or 0. This alone does not set full().
   [[nodiscard]] uint64_t denied() const { return denied_; }
   [[nodiscard]] const std::string& denied_reason() const { return denied_reason_; }
@@ -133,6 +135,7 @@ class WalWriter {
   template <typename Call>
   [[nodiscard]] auto WhileAlive(Call call) const;
   [[nodiscard]] std::string PathOf(uint64_t first) const;
+  [[nodiscard]] Result<void> OpenNewestNow(const WalHeader& header, Disk::Mode mode);
   struct SpaceRequest;
   void RecordSynced(uint64_t end);
   void ReserveTo(uint64_t end, const SpaceRequest& request);
@@ -163,6 +166,9 @@ class WalWriter {
   std::unique_ptr<NewSegment> making_;
 
   uint64_t allocated_ = 0;  // the end of the space reserved in the newest segment
+  // The end of the space from ClaimNow. It is not written to until Reserve has added it to
+  // `allocated_`, because a running Reserve may still fill it with zeros.
+  uint64_t claimed_ = 0;
   bool can_reserve_ = true;
   DiskFile::Fill fill_ = DiskFile::Fill::kNothing;
   bool reserving_ = false;

@@ -121,6 +121,8 @@ Result<void> SimFile::SyncNow() {
   return disk_.EndSync(*inode_, path_, inode_->BeginSync(), false);
 }
 
+Result<void> SimFile::AllocateNow(uint64_t end) { return disk_.AllocateTo(*inode_, path_, end); }
+
 Result<void> SimFile::TruncateNow(uint64_t size_bytes) {
   TRY_VOID(disk_.UsePower());
   inode_->Truncate(size_bytes);

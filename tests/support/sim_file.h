@@ -28,6 +28,7 @@ class SimFile final : public DiskFile {
   [[nodiscard]] Result<size_t> ReadNow(uint64_t offset, std::span<char> space) override;
   [[nodiscard]] Result<void> WriteNow(uint64_t offset, std::string_view bytes) override;
   [[nodiscard]] Result<void> SyncNow() override;
+  [[nodiscard]] Result<void> AllocateNow(uint64_t end) override;
   [[nodiscard]] Result<void> TruncateNow(uint64_t size_bytes) override;
   [[nodiscard]] Result<uint64_t> SizeNow() override { return inode_->live().size(); }
   void Close() override {

@@ -208,6 +208,10 @@ class FullDiskTest(InFolder):
             size = segment.stat().st_size
             for token in tokens:
                 kill(self.server)
+                if token is tokens[1]:  # as a power failure tears the tail
+                    with segment.open("r+b") as file:
+                        file.seek(len(segment.read_bytes().rstrip(b"\0")) + 4096)
+                        file.write(b"torn")
                 client = self.start(folder=mount)
                 self.assertGreater(segment.stat().st_size, size - 500_000)
                 fill_disk(mount)
@@ -248,32 +252,75 @@ class FullDiskTest(InFolder):
             self.assertIn("Removed with-sessions.img", self.server.log())
             self.server.stop()
 
-    def test_sentinel_avoids_a_replica_that_has_no_space_to_follow(self):
-        with self.small_disk() as mount, servers.cloakroom() as server:
+    @contextlib.contextmanager
+    def starved_replica(self):
+        """Yields its disk, its client, the primary and a live token. It lacks a later logout."""
+        with self.small_disk("100m") as mount, servers.cloakroom() as server:
             primary = server.connect()
             self.addCleanup(primary.close)
+            live, self.ended = (primary.call("SESSION.CREATE", "web", user)[1] for user in "ab")
             replica = self.start("--replicaof", "127.0.0.1", str(server.port), folder=mount)
             for line in b"master_link_status:up", b"slave_priority:100":
                 wait_for(lambda line=line: line in replica.call("INFO", "replication"))
             fill_disk(mount)
             for _ in range(200):
                 primary.call("SET", "filler", "x" * 100_000)
+            primary.call("SESSION.DESTROY", self.ended)
             wait_for(lambda: b"slave_priority:0" in replica.call("INFO", "replication"))
+            wait_for(lambda: not self.serves_sessions(replica))
+            yield mount, replica, server, live
             kill(self.server)
 
-    def test_script_that_outgrows_the_log_on_a_full_disk_stops_no_reads(self):
-        with self.small_disk() as mount:
+    def serves_sessions(self, replica):
+        with contextlib.suppress(ReplyError):
+            replica.call("SESSION.GET", self.ended)
+            return True
+        return False
+
+    def test_replica_that_had_no_space_to_follow_is_promoted_without_sessions(self):
+        with self.starved_replica() as (mount, replica, primary, live):
+            kill(primary)
+            os.remove(os.path.join(mount, "ballast"))
+            wait_for(lambda: b"slave_priority:100" in replica.call("INFO", "replication"))
+            replica.call("REPLICAOF", "NO", "ONE")
+            self.assertIsNone(replica.call("SESSION.GET", self.ended))
+            self.assertIsNone(replica.call("SESSION.GET", live))
+            self.assertEqual(replica.call("EXISTS", "filler"), 1)
+            self.assertIn("its disk was full", self.server.log())
+
+    def test_replica_that_has_caught_up_after_a_full_disk_is_promoted_with_sessions(self):
+        with self.starved_replica() as (mount, replica, _, live):
+            os.remove(os.path.join(mount, "ballast"))
+            wait_for(lambda: self.serves_sessions(replica))
+            replica.call("REPLICAOF", "NO", "ONE")
+            self.assertIsNone(replica.call("SESSION.GET", self.ended))
+            self.assertIsNotNone(replica.call("SESSION.GET", live))
+
+    def test_script_that_outgrows_a_full_disk_fails_and_leaves_the_reserve(self):
+        script = "for i = 1, 3000 do redis.call('RPUSH', KEYS[1], string.rep('x', 5000)) end"
+        with self.small_disk("100m") as mount:
             client = self.start(folder=mount)
             token = client.call("SESSION.CREATE", "web", "ana")[1]
+            client.call("EVAL", script, 1, "fits")
             fill_disk(mount)
-            script = "for i = 1, 3000 do redis.call('RPUSH', KEYS[1], string.rep('x', 5000)) end"
-            self.assertRaises((EOFError, OSError), client.call, "EVAL", script, 1, "jobs")
-            with contextlib.closing(self.server.connect()) as other:
-                self.assertIsNotNone(other.call("SESSION.GET", token))
-                subprocess.run(["mount", "-o", "remount,size=200m", mount], check=True)
-                wait_for(lambda: self.is_taken(other))
+            self.assert_refused(client, "EVAL", script, 1, "jobs")
+            self.assertEqual(client.call("SESSION.DESTROY", token), 1)
+            pushed = client.call("LLEN", "jobs")
             kill(self.server)
-            self.assertEqual(self.start(folder=mount).call("LLEN", "jobs"), 3000)
+            client = self.start(folder=mount)
+            self.assertIsNone(client.call("SESSION.GET", token))
+            self.assertEqual([client.call("LLEN", key) for key in ("fits", "jobs")], [3000, pushed])
+            self.server.stop()
+
+    def test_update_of_more_sessions_than_the_disk_takes_changes_none(self):
+        with self.small_disk() as mount:
+            client = self.start(folder=mount)
+            tokens = [client.call("SESSION.CREATE", "web", "bot")[1] for _ in range(800)]
+            fill_disk(mount)
+            self.assert_refused(client, "SESSION.UPDATE", "web", "bot", "ALL", "FIELDS", 1, "large",
+                                "x" * 20_000)
+            self.assertNotIn("large", str([client.call("SESSION.GET", token) for token in tokens]))
+            self.assertEqual(client.call("SESSION.REVOKE", "web", "bot", "ALL"), 800)
             self.server.stop()
 
     @slow

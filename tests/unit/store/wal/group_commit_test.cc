@@ -289,6 +289,18 @@ TEST_F(GroupCommitTest, RestartsWhileAnotherProgramKeepsTheDiskFull) {
   }
 }
 
+TEST_F(GroupCommitTest, ClaimedSpaceIsThereWhenTheRecordIsWritten) {
+  Start(SyncPolicy::kAlways);
+  ASSERT_TRUE(machine.log->ClaimSpaceNow(50'000).has_value());
+  machine.disk.capacity_bytes = machine.disk.UsedBytes();
+  EXPECT_FALSE(machine.log->ClaimSpaceNow(100'000).has_value());
+  machine.Append(50'000);
+  machine.log->EndIteration();
+  machine.Pass(100);
+  EXPECT_EQ(machine.os(), machine.last);
+  EXPECT_TRUE(machine.log->CanAccept(100, LogUse::kLogout));
+}
+
 TEST_F(GroupCommitTest, DroppingSegmentsBringsSpaceBackAtOnce) {
   machine.disk.capacity_bytes = 50'000;
   Start(SyncPolicy::kEverySecond);
