@@ -9,6 +9,7 @@ constexpr uint8_t kNoTouchBit = 1;
 constexpr uint8_t kHasWrittenBit = 2;
 constexpr uint8_t kNoEvictBit = 4;
 constexpr uint8_t kClusterAwareBit = 8;
+constexpr uint8_t kTakesNoticesBit = 16;
 
 }  // namespace
 
@@ -37,7 +38,8 @@ std::string EncodeGreeting(const ClientGreeting& greeting) {
   AppendInt(out, static_cast<uint8_t>((greeting.no_touch ? kNoTouchBit : 0) |
                                       (greeting.has_written ? kHasWrittenBit : 0) |
                                       (greeting.no_evict ? kNoEvictBit : 0) |
-                                      (greeting.cluster_aware ? kClusterAwareBit : 0)));
+                                      (greeting.cluster_aware ? kClusterAwareBit : 0) |
+                                      (greeting.takes_notices ? kTakesNoticesBit : 0)));
   AppendSized(out, greeting.address);
   AppendSized(out, greeting.name);
   if (greeting.shard == kNoShard) return out;
@@ -63,6 +65,7 @@ std::optional<ClientGreeting> DecodeGreeting(std::string_view bytes) {
   greeting.has_written = (bits & kHasWrittenBit) != 0;
   greeting.no_evict = (bits & kNoEvictBit) != 0;
   greeting.cluster_aware = (bits & kClusterAwareBit) != 0;
+  greeting.takes_notices = (bits & kTakesNoticesBit) != 0;
   greeting.address = reader.Sized();
   greeting.name = reader.Sized();
   if (version >= 2) {

@@ -38,7 +38,8 @@ struct LastWrite {
 ///     sized   user
 ///     varint  database
 ///     byte    version of RESP: 2 or 3
-///     byte    1: NO-TOUCH, 2: has written, 4: NO-EVICT, 8: uses cluster-client-port
+///     byte    1: NO-TOUCH, 2: has written, 4: NO-EVICT, 8: uses cluster-client-port,
+///             16: takes kExecuted; a primary ignores the bits that it does not know
 ///     sized   address
 ///     sized   name
 ///     varint  from version 2: the shard; other shards' primaries refuse the channel
@@ -64,6 +65,7 @@ struct ClientGreeting {
   std::string ceiling{};
   TimeMs confirmed_at = 0;
   bool cluster_aware = false;
+  bool takes_notices = false;
 
   friend bool operator==(const ClientGreeting&, const ClientGreeting&) = default;
 };
@@ -79,6 +81,10 @@ inline constexpr char kWriteMark = '\x06';
 /// replaces the end of the request, in case it must send that again.
 ///   bytes to remove u64 | bytes to append u64 | those bytes
 inline constexpr char kAmendment = '\x08';
+
+/// Overtakes replies that wait for a logout's fsync, and reports that their requests were executed.
+///   the number of bytes that the primary has received on this stream, and executed, u64
+inline constexpr char kExecuted = '\x0e';
 
 [[nodiscard]] std::string EncodeGreeting(const ClientGreeting& greeting);
 /// Returns no value if `bytes` are malformed.

@@ -106,7 +106,9 @@ Connection& Clients::Add(StreamPtr stream) {
 }
 
 ClientState& Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting) {
-  ClientState& client = Add(std::move(stream)).client;
+  Connection& connection = Add(std::move(stream));
+  if (greeting.takes_notices) connection.notices.Enable();
+  ClientState& client = connection.client;
   ++forwarded_;
   client.origin.is_forwarded = true;
   client.auth.ceiling = greeting.ceiling;

@@ -12,6 +12,7 @@
 #include "redis_compat/connections/buffers/output_buffer.h"
 #include "redis_compat/connections/buffers/read_arena.h"
 #include "redis_compat/connections/buffers/read_times.h"
+#include "redis_compat/connections/execution_notices.h"
 #include "redis_compat/resp/request_parser.h"
 #include "store/env/network.h"
 
@@ -164,6 +165,7 @@ class Connection final : public StreamEvents {
   bool peer_ended = false;
   bool touched = false;   // LeaveArena is due at the end of the iteration
   bool flushing = false;  // a flush is due at the end of the iteration
+  ExecutionNotices notices;
   Connection* next_in_queue = nullptr;
   Connection* previous_in_queue = nullptr;
   uint64_t iteration = 0;        // the last iteration in which it was served

@@ -509,8 +509,12 @@ void Iteration::Finish(Connection& connection, const Dispatcher::Outcome& outcom
   if (dispatcher_.executor().acks().awaits_readers() && out.size() > start) [[unlikely]]
     connection.output.HoldFrom(start, AckLevel::kReaders,
                                dispatcher_.shard().replica_acks().session_change());
-  if (outcome.awaits_replicas) [[unlikely]]
+  connection.notices.OnExecuted(dispatcher_.executor().acks().sync_for() == SyncFor::kBackground);
+  if (outcome.awaits_replicas) [[unlikely]] {
     acks_.Hold(connection, outcome.depends_on);
+    for (const AckDemand::Awaited& part : dispatcher_.executor().acks().awaited())
+      if (part.from != start) connection.notices.OnPartialHold();
+  }
 
   if (connection.queue != Queue::kRunning) return;  // the command has closed its own connection
   if (connection.client.reply.is_cut) [[unlikely]]

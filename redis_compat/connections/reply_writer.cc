@@ -265,6 +265,7 @@ void ReplyWriter::Flush(Connection& connection) {
   const size_t sent_bytes = connection.output.Flush(
       connection.stream(), pool_,
       [this](AckLevel level, uint64_t sequence) { return shard_.HasReached(level, sequence); });
+  connection.notices.AfterFlush(connection);
   if (sent_bytes > 0) ++counters_.writes;
   connection.client.usage.net_output_bytes += sent_bytes;
   counters_.net_output_bytes += sent_bytes;

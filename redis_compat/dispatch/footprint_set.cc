@@ -82,6 +82,7 @@ bool FootprintSet::ConflictsWith(const Footprint& next) const {
 void FootprintSet::Add(const Footprint& footprint) {
   if ((footprint.kinds | footprint.conflicts) == 0) return;
   slot_ = (kinds_ | conflicts_) == 0 || slot_ == footprint.slot ? footprint.slot : std::nullopt;
+  has_delayed_effects_ |= !footprint.slot;
   kinds_ |= footprint.kinds;
   conflicts_ |= footprint.conflicts;
   for (const uint64_t name : footprint.names) {

@@ -23,10 +23,13 @@ class FootprintSet {
   /// A full set conflicts with everything, which bounds its memory and the cost of this call.
   [[nodiscard]] bool ConflictsWith(const Footprint& next) const;
   void Add(const Footprint& footprint);
+  /// Whether a request may still have effects to come after its execution: see Footprint::slot.
+  [[nodiscard]] bool has_delayed_effects() const { return has_delayed_effects_; }
 
  private:
   uint16_t kinds_ = 0;
   uint16_t conflicts_ = 0;
+  bool has_delayed_effects_ = false;
   std::optional<uint32_t> slot_;  // set if all footprints have the same slot
   std::vector<uint64_t> names_;
   std::vector<uint64_t> remote_names_;

@@ -25,16 +25,20 @@ PrimaryChannel* ClientRoute::watching() const {
   return nullptr;
 }
 
+/// Whether a new request would see all effects of the earlier ones, in any shard.
+bool ClientRoute::HaveTakenEffect() const {
+  return in_flight_.has_delayed_effects() ? order_.idle() : order_.all_executed();
+}
+
 bool ClientRoute::MayOverlap(const Footprint& footprint) const {
   return moves_ == context_.router.moves() &&
-         (!in_flight_.ConflictsWith(footprint) || InjectBug(Bug::kPipelineOvertakes));
+         (!in_flight_.ConflictsWith(footprint) || HaveTakenEffect() ||
+          InjectBug(Bug::kPipelineOvertakes));
 }
 
 void ClientRoute::RecordRequest(const Footprint& footprint) {
-  if (order_.idle()) {
-    in_flight_ = {};
-    moves_ = context_.router.moves();
-  }
+  if (order_.idle()) moves_ = context_.router.moves();
+  if (HaveTakenEffect()) in_flight_ = {};
   in_flight_.Add(footprint);
 }
 

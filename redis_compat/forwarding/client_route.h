@@ -32,7 +32,7 @@ class ClientRoute {
   [[nodiscard]] ReplyOrder& order() { return order_; }
 
   /// Whether a request may be sent while earlier ones are in flight. It must not conflict with
-  /// them, nor overtake one that is following its slot to another shard.
+  /// any that has effects to come, nor overtake one that is following its slot to another shard.
   [[nodiscard]] bool MayOverlap(const Footprint& footprint) const;
   /// Called before a request is added to a channel.
   void RecordRequest(const Footprint& footprint);
@@ -56,12 +56,14 @@ class ClientRoute {
  private:
   static constexpr int kScoreLimit = 128;
 
+  [[nodiscard]] bool HaveTakenEffect() const;
+
   ChannelContext& context_;
   Connection& connection_;
   ReplyOrder order_;
   std::vector<std::unique_ptr<PrimaryChannel>> channels_;
-  FootprintSet in_flight_;    // all requests since the route was last idle
-  uint64_t moves_ = 0;        // SlotRouter::moves at that time
+  FootprintSet in_flight_;    // all requests since HaveTakenEffect last held
+  uint64_t moves_ = 0;        // SlotRouter::moves when the route was last idle
   int forwarded_score_ = 0;   // rises with forwarded requests, and falls with local ones
   bool has_written_ = false;  // since the last WAIT
 };

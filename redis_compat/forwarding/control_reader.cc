@@ -15,7 +15,7 @@ constexpr size_t kAmendmentHeaderBytes = kControlNumberEnd + sizeof(uint64_t);
 /// The size of the message that `head` begins, or of its header if that is incomplete.
 size_t ControlMessageBytes(std::string_view head) {
   if (head.front() == kWriteMark) return 1 + LastWrite::kBytes;
-  if (head.front() == kConfirm) return kControlNumberEnd;
+  if (head.front() == kConfirm || head.front() == kExecuted) return kControlNumberEnd;
   if (head.size() < kAmendmentHeaderBytes) return kAmendmentHeaderBytes;
   return kAmendmentHeaderBytes + std::min<uint64_t>(LoadInt<uint64_t>(&head[kControlNumberEnd]),
                                                     SIZE_MAX - kAmendmentHeaderBytes);

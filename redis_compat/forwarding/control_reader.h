@@ -10,12 +10,12 @@
 namespace cloakroom {
 
 /// Reassembles the binary control messages that a primary sends between its replies: kWriteMark,
-/// kConfirm and kAmendment.
+/// kConfirm, kAmendment and kExecuted.
 class ControlReader {
  public:
   struct Message {
     char kind = 0;
-    uint64_t number = 0;     // kConfirm: the time. kAmendment: how many bytes to remove.
+    uint64_t number = 0;     // kConfirm: the time. kAmendment, kExecuted: the first number.
     std::string_view bytes;  // kWriteMark: a LastWrite. kAmendment: the bytes to append.
   };
 
@@ -23,7 +23,9 @@ class ControlReader {
   /// reply.
   [[nodiscard]] char KindOf(char next) const {
     if (is_unfinished_) return buffer_.front();
-    return next == kWriteMark || next == kConfirm || next == kAmendment ? next : '\0';
+    const bool is_control =
+        next == kWriteMark || next == kConfirm || next == kAmendment || next == kExecuted;
+    return is_control ? next : '\0';
   }
   /// Consumes all or part of one message from `input`, whose first byte must have a kind. Returns
   /// the message once it is complete. Its bytes are valid until the input or this reader changes.

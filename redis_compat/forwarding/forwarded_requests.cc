@@ -56,6 +56,7 @@ void ForwardedRequests::Add(Request request) {
   DCHECK(request.fate != Fate::kSend || request.spans.empty() ||
          request.spans.back() + kSpanDigits <= request.bytes);
   requests_.push_back(std::move(request));
+  are_executed_ = false;
 }
 
 void ForwardedRequests::Pop(StringPool& pool) {
@@ -122,6 +123,7 @@ void ForwardedRequests::UpdateSpans(int64_t now_us) {
 
 void ForwardedRequests::Lose(bool none_executed, uint32_t primary,
                              FunctionRef<bool(std::string_view bytes)> has_stalled) {
+  are_executed_ = false;
   std::string rest;
   size_t at = begin_;
   for (size_t i = first_; i < requests_.size(); ++i) {

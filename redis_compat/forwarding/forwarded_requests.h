@@ -75,6 +75,11 @@ class ForwardedRequests {
   /// Whether a part of any request was sent.
   [[nodiscard]] bool any_sent() const { return sent_ > begin_; }
 
+  /// Records that the primary has executed all requests, until the next Add or Lose.
+  void MarkExecuted() { are_executed_ = true; }
+  /// Whether each request is answered or known to be executed.
+  [[nodiscard]] bool are_executed() const { return are_executed_ || empty(); }
+
   [[nodiscard]] bool empty() const { return first_ == requests_.size(); }
   [[nodiscard]] size_t size() const { return requests_.size() - first_; }
   [[nodiscard]] size_t bytes() const { return text_.size() - begin_; }
@@ -115,6 +120,7 @@ class ForwardedRequests {
   size_t added_ = 0;  // end of the last request
   std::vector<Request> requests_;
   size_t first_ = 0;  // index of the first request that is not answered
+  bool are_executed_ = false;
 };
 
 }  // namespace cloakroom

@@ -363,9 +363,12 @@ Forwarding::Verdict Forwarding::TakeMultiShard(Connection& connection, const Com
     // The only shard runs the commands of all slots in order, so logouts can share its fsync.
     if (has_slot && (spec.flags & kTableCommand) == 0)
       footprint.slot = router_.has_many() ? to.slot : 0;
-    if (!is_idle &&
-        (!route->MayOverlap(footprint) || MayLackScript(control_.cluster->scripts(), spec, args)))
+    if (!is_idle && MayLackScript(control_.cluster->scripts(), spec, args))
       return AwaitReplies(connection);
+    if (!is_idle && !route->MayOverlap(footprint)) {
+      route->order().ContinueWhenExecuted();
+      return Verdict::kWait;
+    }
     routes_.Of(connection).RecordRequest(footprint);
     return ForwardTo(connection, shard, command, args, to, bytes);
   }

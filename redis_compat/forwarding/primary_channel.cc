@@ -211,11 +211,13 @@ bool PrimaryChannel::Open() {
            .last_write = last_write_,
            .ceiling = CeilingOf(client),
            .confirmed_at = confirmed_at_,
-           .cluster_aware = client.origin.cluster_aware};
+           .cluster_aware = client.origin.cluster_aware,
+           .takes_notices = true};
   told_rights_ = client.auth.rights;
   stream_ = context_.primaries.OpenChannel(shard_, told_);
   if (stream_ == nullptr) return false;
   differs_ = long_name;
+  sent_bytes_ = 0;
   changes_ = context_.primaries.changes(shard_);
   opened_us_ = context_.clock.MonotonicUs();
   requests_.UpdateSpans(opened_us_);
@@ -282,11 +284,16 @@ bool PrimaryChannel::Reopen() {
 
 void PrimaryChannel::Write() {
   if (late_) return;
-  if (tracking_ != nullptr) stream_->Send(tracking_->unsent());
+  if (tracking_ != nullptr) {
+    const size_t unsent_bytes = tracking_->unsent().size();
+    stream_->Send(tracking_->unsent());
+    sent_bytes_ += unsent_bytes - tracking_->unsent().size();
+  }
   while (stream_->Unwritten() == 0 && !requests_.unsent().empty()) {
     const size_t taken = stream_->TryWrite(requests_.unsent());
     requests_.Sent(taken);
     const std::string_view piece = requests_.unsent().substr(0, kPieceBytes);
+    sent_bytes_ += taken + piece.size();
     if (piece.empty()) return;
     requests_.Sent(piece.size());
     stream_->Write(std::string(piece), 0);
@@ -361,7 +368,8 @@ void PrimaryChannel::Received(size_t size_bytes) {
     const bool is_of_tracking =
         tracking_ != nullptr && control == 0 &&
         (tracking_->awaits_reply() || (scanner_.unfinished() ? scanner_.is_push() : sign == '>'));
-    if (!idle() && requests_.front().blocks && !is_of_tracking && control != kAmendment)
+    if (!idle() && requests_.front().blocks && !is_of_tracking && control != kAmendment &&
+        control != kExecuted)
       is_served_ = true;
     if (control != 0) {
       const std::optional<ControlReader::Message> message = control_reader_.Read(bytes);
@@ -391,8 +399,12 @@ void PrimaryChannel::Received(size_t size_bytes) {
   Report();
 }
 
-/// Applies a kWriteMark or a kAmendment. Returns false if it is malformed or fits no request.
+/// Applies a message other than kConfirm. Returns false if it is malformed or fits no request.
 bool PrimaryChannel::Apply(const ControlReader::Message& message) {
+  if (message.kind == kExecuted) {
+    if (message.number == sent_bytes_ && requests_.unsent().empty()) requests_.MarkExecuted();
+    return message.number <= sent_bytes_;
+  }
   if (message.kind == kAmendment)
     return InjectBug(Bug::kForgetsPinnedIds) || requests_.AmendFront(message.number, message.bytes);
   const std::optional<LastWrite> read = LastWrite::Of(message.bytes);

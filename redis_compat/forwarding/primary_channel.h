@@ -149,9 +149,10 @@ class PrimaryChannel final : public StreamEvents {
   uint32_t hidden_ = 0;  // hidden replies received so far for the oldest request
   ClientGreeting told_;  // the client state last sent to the primary
   std::shared_ptr<const AclUser> told_rights_;
-  uint64_t changes_ = 0;   // Primaries::changes() when the stream was opened
-  int64_t opened_us_ = 0;  // when the stream was opened
-  uint64_t moves_ = 0;     // SlotRouter::moves() when requests were rerouted last
+  uint64_t changes_ = 0;     // Primaries::changes() when the stream was opened
+  int64_t opened_us_ = 0;    // when the stream was opened
+  uint64_t moves_ = 0;       // SlotRouter::moves() when requests were rerouted last
+  uint64_t sent_bytes_ = 0;  // all that was passed to the stream
   int64_t waits_since_us_ = 0;
   TimeMs confirmed_at_ = 0;         // the time in the last kConfirm
   bool differs_ = false;            // whether the client state may differ from told_

@@ -32,6 +32,10 @@ bool ReplyOrder::idle() const {
                      [](const ForwardedRequests* channel) { return channel->empty(); });
 }
 
+bool ReplyOrder::all_executed() const {
+  return gathering_ == nullptr && std::ranges::all_of(channels_, &ForwardedRequests::are_executed);
+}
+
 size_t ReplyOrder::unanswered() const {
   size_t count = gathering_ == nullptr ? 0 : 1;
   for (const ForwardedRequests* channel : channels_) count += channel->size();
@@ -197,7 +201,8 @@ void ReplyOrder::Report(size_t partial_bytes) {
     client.usage.last_active_ms = context_.shard.steady();
   }
   if (std::exchange(holds_pushes_, false)) context_.tracking.invalidations().Deliver(client);
-  replies.Answered(connection_, unanswered() <= continue_at_);
+  replies.Answered(connection_,
+                   unanswered() <= continue_at_ || (continues_if_executed_ && all_executed()));
 }
 
 /// Whether the finished gathering was abandoned, and waits for memory that other clients hold.

@@ -28,7 +28,17 @@ class ReplyOrder {
   [[nodiscard]] bool idle() const;
   [[nodiscard]] size_t unanswered() const;
   /// Resumes the client once at most `requests` are unanswered.
-  void ContinueAt(size_t requests) { continue_at_ = requests; }
+  void ContinueAt(size_t requests) {
+    continue_at_ = requests;
+    continues_if_executed_ = false;
+  }
+  /// Whether all requests are executed. Their replies may still wait for a logout's fsync.
+  [[nodiscard]] bool all_executed() const;
+  /// Resumes the client once all_executed() holds.
+  void ContinueWhenExecuted() {
+    continue_at_ = 0;
+    continues_if_executed_ = true;
+  }
   /// Whether the next request may be sent now. If not, the client resumes when all are answered.
   ///   alone  no other request of the client may be in flight together with it
   [[nodiscard]] bool Admit(bool alone);
@@ -113,6 +123,7 @@ class ReplyOrder {
   TimeMs gives_up_ms_ = 0;  // steady time; 0: the client is not in ChannelContext::large_reads
   int repeats_ = 0;
   bool closes_if_uncertain_ = false;
+  bool continues_if_executed_ = false;
   bool holds_pushes_ = false;
   bool last_is_alone_ = false;  // see Admit
 };

@@ -166,6 +166,13 @@ size_t OutputBuffer::Flush(Stream& stream, StringPool& pool, Reached reached) {
   return sent + ready;
 }
 
+bool OutputBuffer::SendAhead(Stream& stream, std::string bytes) {
+  if (backlog_ != nullptr || stream.Unwritten() > 0) return false;
+  if (const size_t taken = stream.TryWrite(bytes); taken < bytes.size())
+    Write(stream, std::move(bytes), taken);
+  return true;
+}
+
 void OutputBuffer::Clear() {
   backlog_.reset();
   std::string().swap(text_);

@@ -80,6 +80,8 @@ class OutputBuffer {
 
   /// Passes output that is not held to the stream, unless that is busy. Returns the bytes passed.
   size_t Flush(Stream& stream, StringPool& pool, Reached reached);
+  /// Sends `bytes` before the held output. Returns false, and sends nothing, if the stream is busy.
+  [[nodiscard]] bool SendAhead(Stream& stream, std::string bytes);
 
   void Clear();
 

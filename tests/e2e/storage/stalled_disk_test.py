@@ -234,6 +234,28 @@ class ClusterTest(ShardsCase):
             self.assertFalse(has_reply(client))
         self.assertEqual([client.read() for _ in tokens], [1] * 8)
 
+    def test_logouts_of_one_connection_share_an_fsync_in_each_shard(self):
+        nodes = [Node(), Node()]
+        for node in nodes:
+            node.under = PRELOAD
+            self.addCleanup(self.end, node)
+        nodes[0].start("--cluster-replicas", "0")
+        self.create_cluster(nodes[0])
+        self.add(nodes[0], nodes[1:])
+        wait_for(lambda: all(is_level(node, 2) for node in nodes))
+        client, other = self.connect(nodes[0]), self.connect(nodes[0])
+        tokens = [nodes[0].insist("SESSION.CREATE", "web", user)[1] for user in range(30)]
+        with stalled(nodes[0].server, "syncs"), stalled(nodes[1].server, "syncs"):
+            for user, token in enumerate(tokens):
+                client.send(*(["SESSION.DESTROY", token], ["SESSION.SET", token, "LOGOUT"],
+                              ["SESSION.REVOKE", "web", user, "ALL"])[user % 3])
+                client.send("SESSION.LIST", "web", user)
+            wait_for(lambda: other.call("SESSION.GET", tokens[-1]) is None)
+            self.assertFalse(has_reply(client))
+        for _ in tokens:
+            self.assertGreaterEqual(client.read(), 1)
+            self.assertEqual(client.read(), [b"0", []])
+
     def test_eviction_by_a_login_from_another_shard_waits_for_fsync(self):
         first, = self.grow(1, 0)
         home = Node()

@@ -281,6 +281,60 @@ void DirectDiskFault(World& world, uint64_t seed) {
   world.closes = true;
 }
 
+void PipelineLogouts(World& world, const Host& entry) {
+  RespClient other(world);
+  Words tokens;
+  std::vector<Words> pipeline;
+  for (int i = 0; i < 12; ++i) {
+    const std::string user = fmt::format("user-{}-{}", entry.number, i);
+    const std::string token = other.Insist({"SESSION.CREATE", "leaving", user})["token"].text;
+    const std::vector<Words> logouts = {{"SESSION.DESTROY", token},
+                                        {"SESSION.SET", token, "LOGOUT"},
+                                        {"SESSION.REVOKE", "leaving", user, "ALL"}};
+    tokens.push_back(token);
+    pipeline.push_back(world.Any(logouts));
+    pipeline.push_back({"SESSION.GET", token});
+  }
+  for (Host* const host : world.Members()) host->disk.stalled = SimDisk::kSyncs;
+  const auto replies = std::make_shared<std::vector<RespValue>>();
+  world.Spawn([&world, &entry, pipeline, replies] {
+    RespClient client(world);
+    client.GoTo(entry);
+    *replies = client.AskAll(pipeline);
+  });
+  const int64_t until_ms = world.now_ms() + 1500;
+  for (const std::string& token : tokens)
+    while (world.good() && !other.Insist({"SESSION.GET", token})["user"].text.empty()) {
+      if (world.now_ms() > until_ms) world.Problem("a logout waits for the fsync of another");
+      world.Sleep(5);
+    }
+  if (!replies->empty()) world.Problem("logouts are confirmed without an fsync");
+  for (Host* const host : world.Members()) host->disk.stalled = 0;
+  if (!world.Await(5000, [&] { return !replies->empty(); }))
+    world.Problem("no logout is confirmed");
+  for (size_t i = 0; i < replies->size(); ++i) {
+    const RespValue& reply = (*replies)[i];
+    if (i % 2 == 0 ? reply.number() < 1 : !reply.ok() || !reply["user"].text.empty())
+      world.Problem("{} in a pipeline of logouts answers {}", pipeline[i][0], reply.Shown());
+  }
+}
+
+void DirectPipelinedLogouts(World& world, size_t shards) {
+  Bootstrap(world, shards * (world.replicas + 1));
+  const auto is_level = [&] {
+    return world.IsWhole() && world.topology().shards.size() == shards &&
+           std::ranges::all_of(world.Members(), [](Host* host) {
+             return host->server().control().cluster->moves().slots == 0;
+           });
+  };
+  world.Sleep(3000);
+  if (!world.Await(60'000, is_level)) return world.Problem("the cluster does not form");
+  if (world.Chance(30))
+    RespClient(world).Insist({"SESSION.POLICY", "leaving", "SET", "ack", "replicas 1"});
+  for (const Host* const entry : world.Members()) PipelineLogouts(world, *entry);
+  world.closes = true;
+}
+
 }  // namespace
 
 void HangDisk(World& world, Host& host) {
@@ -293,6 +347,11 @@ void HangDisk(World& world, Host& host) {
 ClusterSimulation SimulateDiskFault(uint64_t seed, bool trace) {
   World world(seed, World::Weather::kFaults, World::Outages::kNone, trace);
   return world.Run([&] { DirectDiskFault(world, seed); });
+}
+
+ClusterSimulation SimulatePipelinedLogouts(uint64_t seed, bool trace) {
+  World world(seed, World::Weather::kCalm, World::Outages::kSyncEverySecond, trace);
+  return world.Run([&] { DirectPipelinedLogouts(world, 1 + seed % 3); });
 }
 
 }  // namespace cloakroom

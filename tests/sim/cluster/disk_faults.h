@@ -19,4 +19,8 @@ void HangDisk(World& world, Host& host);
 /// Afterwards the cluster must become whole, and have every write that it has acknowledged.
 [[nodiscard]] ClusterSimulation SimulateDiskFault(uint64_t seed, bool trace = false);
 
+/// Runs a cluster of one to three shards. At each node in turn, one connection pipelines logouts
+/// and reads while no fsync returns. All logouts must be executed, and none confirmed.
+[[nodiscard]] ClusterSimulation SimulatePipelinedLogouts(uint64_t seed, bool trace = false);
+
 }  // namespace cloakroom

@@ -176,6 +176,13 @@ TEST(ClusterSimTest, ARoleLeavesAFaultyDiskOnlyForABetterOne) {
     EXPECT_EQ(SimulateDiskFault(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
 }
 
+TEST(ClusterSimTest, LogoutsOfOneConnectionShareAnFsync) {
+  const std::optional<uint64_t> one = OneSeed();
+  const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(12)); ++seed)
+    EXPECT_EQ(SimulatePipelinedLogouts(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
+}
+
 TEST(ClusterSimTest, ARestoreIsCompleteDespiteFaultsAndReruns) {
   const std::optional<uint64_t> one = OneSeed();
   const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
