@@ -74,7 +74,8 @@ Result<NamedUser> UserNames::Find(const std::string& name) {
 Result<NamedUser> UserNames::FindAndTell(const std::string& name) {
   if (HasSessions(name).value_or(false)) return NamedUser{name, name, "id"};
   TRY(NamedUser user, Find(name));
-  TellOutcome(user);
+  if (user.field != "id") warn_(Explain(user));
+  TellOfBlock(user);
   return user;
 }
 
@@ -82,12 +83,19 @@ Result<NamedUser> UserNames::FindToLogOut(const std::string& name) {
   if (HasSessions(name).value_or(false)) return NamedUser{name, name, "id"};
   TRY(NamedUser user, Find(name));
   TRY_VOID(CheckIsKnown(user));
-  TellOutcome(user);
+  if (user.field != "id") Tell(user);
+  TellOfBlock(user);
   return user;
 }
 
-void UserNames::TellOutcome(const NamedUser& user) {
-  if (user.field != "id") Tell(user);
+void UserNames::Tell(const NamedUser& user) {
+  if (user.is_found() || !user.refusal.empty() || !IsBlocked(user.id).value_or(false))
+    warn_(Explain(user));
+  else if (!user.caveat.empty())
+    warn_(user.caveat);
+}
+
+void UserNames::TellOfBlock(const NamedUser& user) {
   if (IsBlocked(user.id).value_or(false))
     warn_(fmt::format("the id {} is blocked in {}", user.id, ns_));
 }

@@ -60,7 +60,8 @@ class UserNames {
   [[nodiscard]] std::string Labelled(const std::string& id);
   /// Says in a sentence how a name that is not an id was understood.
   [[nodiscard]] std::string Explain(const NamedUser& user) const;
-  void Tell(const NamedUser& user) const { warn_(Explain(user)); }
+  /// Prints that sentence before a change. A blocked id needs none, because it is a known user.
+  void Tell(const NamedUser& user);
   /// The kNotFound error for a name that matches nobody, for the reason `why`.
   [[nodiscard]] tl::unexpected<Error> Unknown(const std::string& why);
 
@@ -68,7 +69,7 @@ class UserNames {
   [[nodiscard]] Result<NamedUser> FindRecord(const std::string& name);
   /// Adds what the labels say to the result of FindRecord.
   [[nodiscard]] Result<NamedUser> FindLabel(NamedUser user);
-  void TellOutcome(const NamedUser& user);
+  void TellOfBlock(const NamedUser& user);
   [[nodiscard]] Result<bool> HasHistory(const std::string& id);
   [[nodiscard]] Result<bool> IsBlocked(const std::string& id);
   [[nodiscard]] Result<std::string> IdWith(const std::string& field, const std::string& value);

@@ -43,7 +43,7 @@ class UnknownUsers(SupportCase):
         self.call("SESSION.BLOCK", "web", "block@x.org")
         for user in ("history", "record", "block", "block@x.org"):
             for command in reversed(COMMANDS):
-                self.cli(*command, "web", user)
+                self.assertNotIn("nobody matched", self.cli(*command, "web", user))
             self.assertIsNotNone(self.call("SESSION.BLOCKED", "web", "USER", user))
 
     def test_timed_out_device_counts_as_a_session(self) -> None:
