@@ -24,6 +24,9 @@ std::string WithoutFinalDot(std::string name) {
   return name;
 }
 
+/// OpenSSL takes a name with a leading dot for all the names below it.
+bool IsOneName(const std::string& name) { return !name.empty() && !name.starts_with('.'); }
+
 bool HasName(X509* certificate, const std::string& name) {
   if (IsNumeric(name)) return X509_check_ip_asc(certificate, name.c_str(), 0) == 1;
   return X509_check_host(certificate, name.data(), name.size(), 0, nullptr) == 1;
@@ -82,7 +85,7 @@ NameCheck::NameCheck(SSL* connection, const std::string& host, const TlsOptions&
       options_(options),
       wanted_{WithoutFinalDot(options.server_name.empty() ? host : options.server_name)} {
   const std::string other = WithoutFinalDot(options.other_name);
-  if (!other.empty() && other != wanted_.front()) wanted_.push_back(other);
+  if (IsOneName(other) && other != wanted_.front()) wanted_.push_back(other);
 }
 
 // A renegotiation then accepts only the first name.
@@ -94,7 +97,7 @@ Result<void> NameCheck::Install() {
     SSL_set_tlsext_host_name(connection_, sent->c_str());
   if (options_.check != TlsOptions::Check::kAuthorityAndName) return {};
   accepted_ = wanted_.front();
-  if (accepted_.empty() || SSL_set1_host(connection_, accepted_.c_str()) != 1)
+  if (!IsOneName(accepted_) || SSL_set1_host(connection_, accepted_.c_str()) != 1)
     return Fail(Code::kInvalid, "'{}' is not a valid server name", accepted_);
   SSL_set_app_data(connection_, this);
   SSL_set_verify(connection_, SSL_VERIFY_PEER, OnVerified);

@@ -53,6 +53,11 @@ class OneServer(NamesCase):
                 self.assertIn("mismatch" if code else "PONG",
                               self.cli(self.port, *words.split(), "PING", code=code))
 
+    def test_leading_dot_is_no_wildcard(self) -> None:
+        self.install(self.client, self.ca.sign("store", "DNS:a.test"))
+        self.assertIn("'.test' is not a valid server name",
+                      self.cli(self.port, "--sni", ".test", "PING", code=1))
+
     def test_no_command_sends_a_password_to_a_server_with_another_name(self) -> None:
         self.install(self.client, self.ca.sign("store", "DNS:a.test,IP:192.0.2.1"))
         source = self.enterContext(servers.cloakroom())
