@@ -27,9 +27,10 @@ struct FailoverRole {
   /// changed to name it while the node was running.
   std::optional<PeerAddress> former{};
 
-  /// Whether the role outlasts a start with `primary` as the configured one.
+  /// Whether the role outlasts a start with `primary` as the configured one. A promotion
+  /// outlasts a start without one, because the old option may return.
   [[nodiscard]] bool Overrides(const std::optional<PeerAddress>& primary) const {
-    return primary == configured || (former && primary == former);
+    return primary == configured || (primary ? primary == former : !successor);
   }
 };
 

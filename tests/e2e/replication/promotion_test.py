@@ -115,6 +115,11 @@ class PromotionTest(ReplicaCase):
         self.file.write_text(self.line)
         self.wait_level(self.primary, self.restart())
 
+    def test_a_start_without_the_option_keeps_the_promotion(self):
+        self.promoted(*self.option).call("SET", "own", 1)
+        self.assert_stays_primary()
+        self.assertEqual(self.assert_stays_primary(*self.option).call("GET", "own"), b"1")
+
     def test_config_rewrite_does_not_hand_the_role_back_to_the_command_line(self):
         for text in ("", self.line):
             self.begin(text)
