@@ -39,6 +39,7 @@
 #include "store/base/format.h"
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
+#include "store/persistence/directory_files.h"
 #include "store/persistence/past_sessions.h"
 #include "store/uv/core_dump.h"
 #include "store/uv/line_file.h"
@@ -113,7 +114,7 @@ class DirectoryLock {
   /// Acquires the directory lock, which is held until the process exits.
   [[nodiscard]] Result<void> Take(const Settings& settings, const DataRequest& request) {
     const bool shares = !request.is_tool() && !settings.persistence.keeps();
-    path_ = settings.persistence.directory + "/cloakroom.lock";
+    path_ = PathIn(settings.persistence.directory, file_name::kLock);
     int kind = shares ? LOCK_SH : LOCK_EX;
     is_new_ = access(path_.c_str(), F_OK) != 0;
     file_ = open(path_.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
@@ -273,9 +274,8 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   // Later starts will find the lock file, so record now that a snapshot was copied here on its own.
   if (const std::string& path = settings.persistence.directory;
       lock.is_new() &&
-      HasSnapshotWithoutItsLog(disk, path, path + "/" + settings.persistence.log_name, true)
-          .value_or(false))
-    static_cast<void>(SetLogMark(disk, path, true));
+      HasLoneSnapshot(disk, path, path + "/" + settings.persistence.log_name).value_or(false))
+    static_cast<void>(SetPastMark(disk, path, true));
   if (invocation.data.is_tool())
     return RunDataTool(disk, clock, *random, settings, invocation.data);
   ExitOnSignal();

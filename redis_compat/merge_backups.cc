@@ -14,6 +14,7 @@
 #include "store/cluster/topology/recovery_settings.h"
 #include "store/merge/merge_report.h"
 #include "store/merge/state_merge.h"
+#include "store/persistence/directory_files.h"
 #include "store/persistence/past_sessions.h"
 
 namespace cloakroom {
@@ -26,7 +27,7 @@ SourceSettings SourceSettingsOf(const Settings& settings) {
 }
 
 bool IsInUse(const std::string& directory) {
-  const int file = open((directory + "/cloakroom.lock").c_str(), O_RDONLY | O_CLOEXEC);
+  const int file = open(PathIn(directory, file_name::kLock).c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0) return false;
   const bool is_locked = flock(file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
   close(file);
@@ -63,7 +64,7 @@ std::vector<std::string> ExpandBackupFolders(Disk& disk, const std::vector<std::
     const size_t before = inputs.size();
     std::ranges::sort(names);
     if (std::ranges::count(names, "manifest.json") > 0 &&
-        std::ranges::count(names, "cloakroom.lock") == 0)
+        std::ranges::count(names, file_name::kLock) == 0)
       for (const std::string& name : names)
         if (name.ends_with(".img")) inputs.push_back(fmt::format("{}/{}", path, name));
     if (inputs.size() == before) inputs.push_back(path);

@@ -12,6 +12,7 @@
 #include "store/cluster/links/link_address.h"
 #include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
+#include "store/persistence/directory_files.h"
 
 namespace cloakroom {
 namespace {
@@ -35,7 +36,7 @@ Supersession::Supersession(Clock& clock, Disk& disk, const std::string& director
                            const ClusterMember& member, Send send)
     : clock_(clock),
       disk_(disk),
-      file_{.path = directory + "/cluster.superseded", .magic = "CLOAKSUP"},
+      file_{.path = PathIn(directory, file_name::kClusterSuperseded), .magic = "CLOAKSUP"},
       member_(member),
       send_(std::move(send)) {}
 

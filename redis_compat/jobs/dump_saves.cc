@@ -1,12 +1,10 @@
 #include "redis_compat/jobs/dump_saves.h"
 
-#include <algorithm>
-#include <iterator>
 #include <optional>
-#include <string_view>
 #include <utility>
 
 #include "store/base/log.h"
+#include "store/persistence/directory_files.h"
 
 namespace cloakroom {
 
@@ -32,16 +30,8 @@ std::string DumpSaves::Path() const {
 }
 
 Result<void> DumpSaves::CheckName() const {
-  constexpr std::string_view kStateFileNames[] = {
-      "clock",         "cloakroom.lock",   "login.key",          "replaced",
-      "cluster.users", "topology.0",       "topology.1",         "replication.state",
-      "disk-probe",    "cluster.password", "cluster.superseded", "may-lack-logouts",
-      "log-in-use",    "recovered-until",  "with-sessions.img",  "replication.state.spare"};
   const std::string& name = settings_.dump_file;
-  const bool is_own = std::find(std::begin(kStateFileNames), std::end(kStateFileNames), name) !=
-                          std::end(kStateFileNames) ||
-                      Persistence::IsOwnName(name);
-  if (!is_own) return {};
+  if (!IsDirectoryFileName(name) && !Persistence::IsOwnName(name)) return {};
   return Fail(Code::kInvalid,
               "dbfilename cannot be '{}': the name is reserved for the server's own files", name);
 }

@@ -15,6 +15,7 @@
 #include "store/base/log.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/topology/features.h"
+#include "store/persistence/directory_files.h"
 #include "store/persistence/state_file.h"
 
 namespace cloakroom {
@@ -28,7 +29,7 @@ constexpr size_t kUsersBytesMax = 512 << 10;
 /// The file that stores the cluster's accounts: the cluster id and topology version, followed by
 /// length-prefixed names and rules.
 StateFile SharedUsersFile(const std::string& directory) {
-  return {.path = directory + "/cluster.users", .magic = "CLOAKUSR"};
+  return {.path = PathIn(directory, file_name::kClusterUsers), .magic = "CLOAKUSR"};
 }
 
 std::string SettingOfUser(std::string_view name) { return std::string(kUserSetting) += name; }

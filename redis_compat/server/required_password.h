@@ -14,6 +14,7 @@
 #include "store/base/result.h"
 #include "store/env/clock.h"
 #include "store/env/disk.h"
+#include "store/persistence/directory_files.h"
 #include "store/persistence/state_file.h"
 
 namespace cloakroom {
@@ -39,7 +40,7 @@ class RequiredPassword {
                    Use use)
       : clock_(clock),
         disk_(disk),
-        file_{.path = directory + "/cluster.password", .magic = "CLOAKPWD"},
+        file_{.path = PathIn(directory, file_name::kClusterPassword), .magic = "CLOAKPWD"},
         accounts_(accounts),
         use_(std::move(use)) {}
 

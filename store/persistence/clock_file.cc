@@ -5,6 +5,7 @@
 
 #include "store/base/coding.h"
 #include "store/base/log.h"
+#include "store/persistence/directory_files.h"
 #include "store/persistence/state_file.h"
 
 namespace cloakroom {
@@ -13,7 +14,7 @@ namespace {
 constexpr int64_t kClockRetryUs = 5'000'000;
 
 StateFile ClockStateFile(const std::string& directory) {
-  return {.path = directory + "/clock", .magic = "CLOAKCLK"};
+  return {.path = PathIn(directory, file_name::kClock), .magic = "CLOAKCLK"};
 }
 
 }  // namespace

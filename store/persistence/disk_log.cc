@@ -8,6 +8,7 @@
 
 #include "store/base/log.h"
 #include "store/env/disk_path.h"
+#include "store/persistence/directory_files.h"
 #include "store/snapshot/snapshot_files.h"
 
 namespace cloakroom {
@@ -48,7 +49,7 @@ Result<void> DiskLog::SettleLooseLogs() {
     const bool joined = in_snapshot >= *first;
     TRY_VOID(joined ? directory_.RemoveSegments(0, *first)
                     : directory_.RemoveSegments(*first, UINT64_MAX));
-    TRY_VOID(directory_.RemoveMarker(name));
+    TRY_VOID(RemoveMarker(disk_, directory, name));
   }
   return {};
 }
@@ -97,7 +98,7 @@ Result<void> DiskLog::Begin() {
   TRY_VOID(directory_.BeginKeeping());
   TRY_VOID(SettleLooseLogs());
   const RecordHeader newest = shard_.newest();
-  TRY_VOID(directory_.CreateMarker(LooseLogMark(newest.sequence + 1)));
+  TRY_VOID(CreateMarker(disk_, directory_.path(), LooseLogMark(newest.sequence + 1)));
   WalEnd end;
   end.newest = newest;
   loose_from_ = newest.sequence + 1;
@@ -167,6 +168,12 @@ void DiskLog::FollowMemoryLimit() {
   const uint64_t share = shard_.budget().limited() ? shard_.budget().limit() / kShare : UINT64_MAX;
   log_->set_pending_bytes_max(
       std::clamp(share, kBytesMin, GroupCommit::Options().pending_bytes_max));
+}
+
+void DiskLog::RecordNewestSegment() {
+  if (!log_ || is_loose() || directory_.replacing() || !log_->writer().OnlyNewestUnsynced()) return;
+  directory_.newest_state().RecordSegment(log_->writer().history(), shard_.newest(),
+                                          log_->writer().newest_first());
 }
 
 bool DiskLog::Has(uint64_t sequence) const {

@@ -65,6 +65,8 @@ class DiskLog {
   /// Scales the memory for unwritten records to the shard's limit, so that a hung disk cannot
   /// exhaust a small container.
   void FollowMemoryLimit();
+  /// Keeps NewestState up to date with a log that recovery can use. Call every iteration.
+  void RecordNewestSegment();
 
   // The log and the snapshots.
 

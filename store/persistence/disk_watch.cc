@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "store/base/log.h"
+#include "store/persistence/directory_files.h"
 #include "store/wal/group_commit.h"
 
 namespace cloakroom {
@@ -19,7 +20,7 @@ DiskWatch::DiskWatch(Clock& clock, Disk& disk, const Durability& durability,
     : clock_(clock),
       disk_(disk),
       durability_(durability),
-      probe_path_(directory + "/disk-probe"),
+      probe_path_(PathIn(directory, file_name::kDiskProbe)),
       probe_due_us_(clock.MonotonicUs() + kProbeMs * 1000) {}
 
 void DiskWatch::Sample() {

@@ -5,11 +5,12 @@
 
 #include "store/base/coding.h"
 #include "store/base/log.h"
+#include "store/persistence/directory_files.h"
 
 namespace cloakroom {
 
 StateFile LastBackup::File() const {
-  return {.path = options_.directory + "/last-backup", .magic = "CLOAKBAK"};
+  return {.path = PathIn(options_.directory, file_name::kLastBackup), .magic = "CLOAKBAK"};
 }
 
 void LastBackup::Load() {

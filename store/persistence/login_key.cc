@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "store/persistence/directory_files.h"
 #include "store/persistence/state_file.h"
 
 namespace cloakroom {
@@ -10,7 +11,7 @@ namespace {
 constexpr size_t kKeyBytes = 32;
 
 StateFile LoginKeyFile(const std::string& directory) {
-  return {.path = directory + "/login.key", .magic = "CLOAKKEY"};
+  return {.path = PathIn(directory, file_name::kLoginKey), .magic = "CLOAKKEY"};
 }
 
 Result<void> Load(Disk& disk, const StateFile& file, std::string& key) {

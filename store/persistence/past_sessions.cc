@@ -7,6 +7,8 @@
 #include "store/base/format.h"
 #include "store/base/log.h"
 #include "store/operations/sessions/user.h"
+#include "store/persistence/directory_files.h"
+#include "store/persistence/newest_state.h"
 #include "store/sessions/session_space.h"
 #include "store/snapshot/snapshot_files.h"
 #include "store/wal/wal_format.h"
@@ -17,55 +19,36 @@ namespace {
 constexpr std::string_view kRepeatBlocks =
     "Later blocks are lost and must be repeated: `cloakroom-cli audit --event block` lists them";
 
-constexpr const char* kPastMark = "/may-lack-logouts";
-constexpr const char* kLogMark = "/log-in-use";
-
-Result<void> SetMark(Disk& disk, const std::string& directory, const char* name, bool is_set) {
-  const std::string path = directory + name;
-  if (is_set) {
-    TRY(const DiskFilePtr file, disk.OpenNow(path, Disk::Mode::kCreate));
-    TRY_VOID(file->SyncNow());
-  } else if (Result<void> removed = disk.RemoveNow(path);
-             !removed && removed.error().code != Code::kNotFound) {
-    return removed;
-  }
-  return disk.SyncDirectoryNow(directory);
-}
-
-Result<bool> HasFile(Disk& disk, const std::string& path) {
-  const Result<DiskFilePtr> file = disk.OpenNow(path, Disk::Mode::kRead);
-  if (!file && file.error().code != Code::kNotFound) return tl::unexpected(file.error());
-  return file.has_value();
-}
-
 }  // namespace
 
 Result<void> SetPastMark(Disk& disk, const std::string& directory, bool is_past) {
-  return SetMark(disk, directory, kPastMark, is_past);
+  return is_past ? CreateMarker(disk, directory, file_name::kMayLackLogouts)
+                 : RemoveMarker(disk, directory, file_name::kMayLackLogouts);
 }
 
 Result<bool> HasPastMark(Disk& disk, const std::string& directory) {
-  return HasFile(disk, directory + kPastMark);
+  return HasFile(disk, directory, file_name::kMayLackLogouts);
 }
 
-Result<void> SetLogMark(Disk& disk, const std::string& directory, bool has_log) {
-  TRY(const bool is_set, HasFile(disk, directory + kLogMark));
-  return is_set == has_log ? Result<void>() : SetMark(disk, directory, kLogMark, has_log);
-}
-
-Result<bool> HasSnapshotWithoutItsLog(Disk& disk, const std::string& directory,
-                                      const std::string& log_directory, bool is_lock_new) {
+Result<bool> HasLoneSnapshot(Disk& disk, const std::string& directory,
+                             const std::string& log_directory) {
   TRY(const SnapshotList list, ListSnapshots(disk, directory));
   const auto names = disk.ListNow(log_directory).value_or(std::vector<std::string>());
   const auto is_segment = [](const std::string& name) {
     return ParseWalSegmentName(name).has_value();
   };
   if (list.snapshots.empty() || std::ranges::any_of(names, is_segment)) return false;
-  TRY(const bool had_log, HasFile(disk, directory + kLogMark));
-  TRY(const bool has_clock, HasFile(disk, directory + "/clock"));
-  TRY(const bool has_lineage, HasFile(disk, directory + "/replication.state"));
-  TRY(const bool has_lock, HasFile(disk, directory + "/cloakroom.lock"));
-  return had_log || (!has_clock && !has_lineage && (!has_lock || is_lock_new));
+  TRY(const bool has_clock, HasFile(disk, directory, file_name::kClock));
+  TRY(const bool has_lineage, HasFile(disk, directory, file_name::kReplicationState));
+  return !has_clock && !has_lineage;
+}
+
+Result<bool> LacksFiles(Disk& disk, const std::string& directory, const std::string& log_directory,
+                        const Recovery& recovery) {
+  TRY(const bool is_lone, HasLoneSnapshot(disk, directory, log_directory));
+  TRY(const bool has_lock, HasFile(disk, directory, file_name::kLock));
+  if (is_lone && !has_lock) return true;
+  return LacksNewestState(disk, directory, recovery);
 }
 
 uint64_t RevokePastSessions(const Keyspace& keys, TimeMs now, WriteBatch& batch) {

@@ -10,6 +10,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/op/op.h"
 #include "store/op/write_batch.h"
+#include "store/snapshot/recovery.h"
 
 namespace cloakroom {
 
@@ -21,17 +22,14 @@ namespace cloakroom {
 [[nodiscard]] Result<void> SetPastMark(Disk& disk, const std::string& directory, bool is_past);
 [[nodiscard]] Result<bool> HasPastMark(Disk& disk, const std::string& directory);
 
-/// Creates or removes the marker file `log-in-use`, which says that the snapshots alone are not the
-/// newest state. Blocks.
-[[nodiscard]] Result<void> SetLogMark(Disk& disk, const std::string& directory, bool has_log);
-/// Whether the log was deleted, or a snapshot was copied here without the server's other files.
-///   is_lock_new  this process has created the lock file, so that shows no earlier use
-[[nodiscard]] Result<bool> HasSnapshotWithoutItsLog(Disk& disk, const std::string& directory,
-                                                    const std::string& log_directory,
-                                                    bool is_lock_new = false);
-
-/// The backup in the data directory that keeps a past state with its sessions.
-inline constexpr std::string_view kWithSessionsName = "with-sessions.img";
+/// Whether `directory` has a snapshot, but none of the files that a server writes beside one.
+/// The lock file is not considered, because the caller may have just created it.
+[[nodiscard]] Result<bool> HasLoneSnapshot(Disk& disk, const std::string& directory,
+                                           const std::string& log_directory);
+/// Whether the newest segment or snapshot is missing (see LacksNewestState), or a snapshot was
+/// copied into a directory that no server has used.
+[[nodiscard]] Result<bool> LacksFiles(Disk& disk, const std::string& directory,
+                                      const std::string& log_directory, const Recovery& recovery);
 
 /// Adds the revocation of the sessions of all namespaces to `batch`. Returns their number.
 uint64_t RevokePastSessions(const Keyspace& keys, TimeMs now, WriteBatch& batch);

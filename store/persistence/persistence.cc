@@ -7,6 +7,7 @@
 
 #include "store/base/check.h"
 #include "store/base/log.h"
+#include "store/persistence/directory_files.h"
 #include "store/persistence/past_sessions.h"
 #include "store/wal/wal_recovery.h"
 
@@ -91,12 +92,12 @@ Result<bool> Persistence::Load() {
 Result<bool> Persistence::StepFirstSnapshot() {
   Result<bool> more = jobs_.StepFirst();
   if (more || more.error().code != Code::kNoSpace || !loading_->loaded().has_session_copy ||
-      !disk_.RemoveNow(fmt::format("{}/{}", options_.directory, kWithSessionsName)))
+      !disk_.RemoveNow(PathIn(options_.directory, file_name::kWithSessions)))
     return more;
   Log(LogLevel::kWarning,
       "Removed {} again, because the disk has no space for it beside the new snapshot. Only a "
       "backup can bring the sessions back",
-      kWithSessionsName);
+      file_name::kWithSessions);
   TRY_VOID(jobs_.BeginFirst());
   return true;
 }
@@ -147,6 +148,7 @@ Result<void> Persistence::EndLoading() {
   }
   // A snapshot taken at startup covers the replayed log, so log growth then starts from zero.
   TRY_VOID(log_.Start(recovered.log, state.needs_snapshot ? 0 : recovered.log_bytes));
+  log_.RecordNewestSegment();
   UpdatePastMark();
   return {};
 }
@@ -157,9 +159,6 @@ Result<void> Persistence::EndLoading() {
 /// false if the marker is needed but missing. Blocks if the marker changes.
 bool Persistence::UpdatePastMark() {
   if (!started_ || has_stopped_) return true;
-  // Without this marker, only a deletion of the log would go unnoticed.
-  if (log_counts() && !std::exchange(is_marked_logged_, true))
-    static_cast<void>(SetLogMark(disk_, options_.directory, true));
   const bool is_past =
       options_.log ? is_marked_past_ && !log_counts() : is_marked_past_ || directory_.is_kept();
   if (is_past == is_marked_past_) return true;
@@ -179,16 +178,16 @@ bool Persistence::UpdatePastMark() {
 
 Result<void> Persistence::SaveNow() {
   TRY_VOID(jobs_.SaveNow());
-  saved_change_ = shard_.last_change();
+  saved_ = Saved{shard_.last_change(), shard_.newest()};
   return {};
 }
 
 /// Removes the marker if this stop has saved a snapshot. A node may have changed its state since,
 /// while it handed over its role.
 void Persistence::RecordSavedStop() {
-  if (!is_marked_past_ || !saved_change_) return;
-  Result<void> saved = *saved_change_ == shard_.last_change() ? Result<void>() : SaveNow();
-  if (saved) saved = SetLogMark(disk_, options_.directory, false);
+  if (!is_marked_past_ || !saved_) return;
+  Result<void> saved = saved_->change == shard_.last_change() ? Result<void>() : SaveNow();
+  if (saved) saved = directory_.newest_state().RecordSnapshot(history(), saved_->newest);
   if (saved) saved = SetPastMark(disk_, options_.directory, false);
   if (!saved)
     Log(LogLevel::kWarning, "The next start will leave out the sessions: {}",
@@ -249,6 +248,7 @@ Result<bool> Persistence::Rewind(uint64_t sequence) {
   const Result<void> ended = *std::exchange(log_end_, std::nullopt);
   log_.Drop();
   TRY_VOID(ended);
+  TRY_VOID(directory_.newest_state().Forget());
   // Remove snapshots newer than the rollback point first, or a restart would load one of them.
   TRY_VOID(snapshots_.RemoveAfter(sequence));
   TRY(const std::string cut, TruncateWalAt(disk_, directory_.log_path(), sequence + 1));
@@ -284,6 +284,7 @@ Result<void> Persistence::Reload() {
 bool Persistence::Step() {
   if (!disk_watch_.stalls() && UpdatePastMark() && log_.Switch())
     static_cast<void>(ScheduleSnapshot());
+  if (!disk_watch_.stalls() && !has_stopped_) log_.RecordNewestSegment();
   directory_.SaveClockIfChanged();
   return jobs_.Step();
 }

@@ -177,6 +177,11 @@ class Persistence {
   [[nodiscard]] size_t BufferBytes() const { return log_.BufferBytes() + jobs_.BufferBytes(); }
 
  private:
+  struct Saved {
+    uint64_t change = 0;  // Shard::last_change
+    RecordHeader newest;
+  };
+
   [[nodiscard]] Result<bool> StepFirstSnapshot();
   [[nodiscard]] Result<void> EndLoading();
   bool UpdatePastMark();
@@ -210,10 +215,9 @@ class Persistence {
   bool keeps_old_ = false;  // a full resync is being received, and the old files are untouched
   bool rewinding_ = false;
 
-  bool is_marked_past_ = false;           // see past_sessions.h
-  bool is_marked_logged_ = false;         // see SetLogMark
-  int64_t mark_retry_us_ = 0;             // the earliest retry after a failure; 0: none has failed
-  std::optional<uint64_t> saved_change_;  // Shard::last_change at the last successful SaveNow
+  bool is_marked_past_ = false;  // see past_sessions.h
+  int64_t mark_retry_us_ = 0;    // the earliest retry after a failure; 0: none has failed
+  std::optional<Saved> saved_;   // by the last successful SaveNow
   bool has_stopped_ = false;
 };
 

@@ -36,9 +36,9 @@ Result<StateEnd> ReadState(Disk& disk, const std::string& directory,
   }
   clock.Complete(recovery.offsets(), recovery.clock_skew_ms());
   TRY(const bool is_marked, HasPastMark(disk, directory));
-  TRY(const bool lacks_log, HasSnapshotWithoutItsLog(disk, directory, log_directory));
+  TRY(const bool lacks_files, LacksFiles(disk, directory, log_directory, recovery));
   return StateEnd{recovery.newest(), std::move(clock), recovery.goes_back(),
-                  is_marked || lacks_log || recovery.lacks_changes()};
+                  is_marked || lacks_files || recovery.lacks_changes()};
 }
 
 }  // namespace cloakroom

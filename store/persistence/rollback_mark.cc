@@ -1,17 +1,18 @@
 #include "store/persistence/rollback_mark.h"
 
 #include "store/base/coding.h"
+#include "store/persistence/directory_files.h"
 #include "store/persistence/state_file.h"
 
 namespace cloakroom {
 namespace {
 
 StateFile RollbackFile(const std::string& directory) {
-  return {.path = directory + "/rollback", .magic = "CLOAKRBK"};
+  return {.path = PathIn(directory, file_name::kRollback), .magic = "CLOAKRBK"};
 }
 
 StateFile LastRollbackFile(const std::string& directory) {
-  return {.path = directory + "/recovered-until", .magic = "CLOAKUNT"};
+  return {.path = PathIn(directory, file_name::kRecoveredUntil), .magic = "CLOAKUNT"};
 }
 
 }  // namespace
@@ -36,9 +37,7 @@ Result<std::optional<RecordHeader>> LoadRollbackMark(Disk& disk, const std::stri
 }
 
 Result<void> RemoveRollbackMark(Disk& disk, const std::string& directory) {
-  Result<void> removed = disk.RemoveNow(RollbackFile(directory).path);
-  if (!removed && removed.error().code != Code::kNotFound) return removed;
-  return disk.SyncDirectoryNow(directory);
+  return RemoveMarker(disk, directory, file_name::kRollback);
 }
 
 Result<void> SaveLastRollback(Disk& disk, const std::string& directory, std::string_view options) {

@@ -7,30 +7,25 @@
 
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
+#include "store/persistence/directory_files.h"
 #include "store/snapshot/snapshot_files.h"
 #include "store/wal/wal_format.h"
 
 namespace cloakroom {
 namespace {
 
-/// This marker file indicates that the data directory is incomplete.
-constexpr const char* kReplacedMarker = "replaced";
-/// This marker file indicates that a full resync replaced the data, and nothing was persisted
-/// since.
-constexpr const char* kSyncedMarker = "synced";
+// The marker files:
+//   kReplaced  the data directory is incomplete
+//   kSynced    a full resync replaced the data, and nothing was persisted since
+//   kRenaming  the files with kPreviousSuffix belong to the current data
+using file_name::kRenaming;
+using file_name::kReplaced;
+using file_name::kSynced;
 
-/// This marker file indicates that the files with kPreviousSuffix belong to the current data.
-constexpr const char* kRenamingMarker = "renaming";
 constexpr std::string_view kPreviousSuffix = ".before-resync";
 
 bool IsSegmentFile(std::string_view name) { return ParseWalSegmentName(name).has_value(); }
 bool IsPreviousFile(std::string_view name) { return name.ends_with(kPreviousSuffix); }
-
-Result<bool> HasMarker(Disk& disk, const std::string& directory, const char* marker) {
-  const Result<DiskFilePtr> file = disk.OpenNow(directory + "/" + marker, Disk::Mode::kRead);
-  if (!file && file.error().code != Code::kNotFound) return tl::unexpected(file.error());
-  return file.has_value();
-}
 
 }  // namespace
 
@@ -40,7 +35,8 @@ StateDirectory::StateDirectory(Clock& clock, Random& random, Disk& disk, Shard& 
       random_(random),
       shard_(shard),
       options_(options),
-      clock_file_(clock, disk, options.directory) {
+      clock_file_(clock, disk, options.directory),
+      newest_state_(disk, options.directory) {
   BeginHistory();
 }
 
@@ -74,12 +70,12 @@ Result<void> StateDirectory::FinishReplacing() {
         previous.empty() ? "deleting the remains of the old and the new data"
                          : "returning to the previous data");
     if (!InjectBug(Bug::kIgnoresSyncMark)) TRY_VOID(RemoveAll());
-    TRY_VOID(CreateMarker(previous.empty() ? kSyncedMarker : kRenamingMarker));
-    TRY_VOID(RemoveMarker(kReplacedMarker));
+    TRY_VOID(CreateMarker(disk_, path(), previous.empty() ? kSynced : kRenaming));
+    TRY_VOID(RemoveMarker(disk_, path(), kReplaced));
     if (std::exchange(replacing_, false)) shard_.durability().set_disk_incomplete(false);
   }
   has_previous_ = !previous.empty();
-  TRY(const bool is_renaming, HasMarker(disk_, path(), kRenamingMarker));
+  TRY(const bool is_renaming, HasFile(disk_, path(), kRenaming));
   if (!is_renaming) {
     DropPrevious();
     return {};
@@ -88,11 +84,11 @@ Result<void> StateDirectory::FinishReplacing() {
     TRY_VOID(disk_.RenameNow(file, file.substr(0, file.size() - kPreviousSuffix.size())));
   has_previous_ = false;
   TRY_VOID(SyncDirectories());
-  return RemoveMarker(kRenamingMarker);
+  return RemoveMarker(disk_, path(), kRenaming);
 }
 
 Result<void> StateDirectory::SetAside() {
-  TRY_VOID(CreateMarker(kRenamingMarker));
+  TRY_VOID(CreateMarker(disk_, path(), kRenaming));
   has_previous_ = true;
   TRY(std::vector<std::string> files, PathsOf(IsSegmentFile));
   TRY(const SnapshotList snapshots, ListSnapshots(disk_, path()));
@@ -101,7 +97,7 @@ Result<void> StateDirectory::SetAside() {
     TRY_VOID(disk_.RenameNow(file, file + std::string(kPreviousSuffix)));
   TRY_VOID(SyncDirectories());
   TRY_VOID(BeginReplacing());
-  return RemoveMarker(kRenamingMarker);
+  return RemoveMarker(disk_, path(), kRenaming);
 }
 
 /// A file that remains after an error is removed at the next start.
@@ -131,16 +127,12 @@ Result<void> StateDirectory::SyncDirectories() {
   return disk_.SyncDirectoryNow(path());
 }
 
-/// Cleans up after a failure to create the marker file. Returns whether the marker is durably gone.
-bool StateDirectory::DropMarker() {
-  const Result<void> removed = disk_.RemoveNow(path() + "/" + kReplacedMarker);
-  return (removed || removed.error().code == Code::kNotFound) && disk_.SyncDirectoryNow(path());
-}
-
 Result<void> StateDirectory::BeginReplacing() {
-  if (Result<void> marked = CreateMarker(kReplacedMarker); !marked) {
+  TRY_VOID(newest_state_.Forget());
+  if (Result<void> marked = CreateMarker(disk_, path(), kReplaced); !marked) {
     // The old data stays in use, but a restart would ignore it if the marker file reached the disk.
-    if (!replacing_ && !DropMarker()) shard_.durability().set_disk_incomplete(true);
+    if (!replacing_ && !RemoveMarker(disk_, path(), kReplaced))
+      shard_.durability().set_disk_incomplete(true);
     return marked;
   }
   shard_.durability().set_disk_incomplete(true);
@@ -159,13 +151,13 @@ Result<void> StateDirectory::Replace() {
   if (options_.keeps()) return {};
   replacing_ = false;  // Persistence is now disabled.
   shard_.durability().set_disk_incomplete(false);
-  return disk_.RemoveNow(path() + "/" + kReplacedMarker);
+  return disk_.RemoveNow(PathIn(path(), kReplaced));
 }
 
 /// Removes the marker file synchronously, because a background removal could delete the marker of
 /// the next full resync.
 bool StateDirectory::EndReplacing() {
-  if (const Result<void> removed = RemoveMarker(kReplacedMarker); !removed) {
+  if (const Result<void> removed = RemoveMarker(disk_, path(), kReplaced); !removed) {
     Log(LogLevel::kWarning, "{}", removed.error().message);
     return false;
   }
@@ -199,17 +191,6 @@ void StateDirectory::SaveClockIfChanged() {
   if (keeps_clock_) clock_file_.SaveIfChanged(shard_.clock());
 }
 
-Result<void> StateDirectory::CreateMarker(const std::string& name) {
-  TRY(const DiskFilePtr file, disk_.OpenNow(path() + "/" + name, Disk::Mode::kCreate));
-  TRY_VOID(file->SyncNow());
-  return disk_.SyncDirectoryNow(path());
-}
-
-Result<void> StateDirectory::RemoveMarker(const std::string& name) {
-  TRY_VOID(disk_.RemoveNow(path() + "/" + name));
-  return disk_.SyncDirectoryNow(path());
-}
-
 Result<void> StateDirectory::RemoveSegments(uint64_t from, uint64_t before) {
   const std::string directory = log_path() + "/";
   const Result<std::vector<std::string>> names = disk_.ListNow(log_path());
@@ -223,11 +204,11 @@ Result<void> StateDirectory::RemoveSegments(uint64_t from, uint64_t before) {
 
 Result<bool> WasReplaced(Disk& disk, const std::string& directory) {
   TRY(const bool is_half, IsHalfReplaced(disk, directory));
-  return is_half ? true : HasMarker(disk, directory, kSyncedMarker);
+  return is_half ? true : HasFile(disk, directory, kSynced);
 }
 
 Result<bool> IsHalfReplaced(Disk& disk, const std::string& directory) {
-  return HasMarker(disk, directory, kReplacedMarker);
+  return HasFile(disk, directory, kReplaced);
 }
 
 }  // namespace cloakroom

@@ -11,6 +11,7 @@
 #include "store/env/disk.h"
 #include "store/env/random.h"
 #include "store/persistence/clock_file.h"
+#include "store/persistence/newest_state.h"
 #include "store/persistence/persistence_options.h"
 #include "store/shard/shard.h"
 #include "store/snapshot/snapshot_format.h"
@@ -79,15 +80,11 @@ class StateDirectory {
   [[nodiscard]] Result<void> SaveClock();
   /// Writes the clock file if it has changed and the shard is persisted here. Call every iteration.
   void SaveClockIfChanged();
-  /// Creates the empty file `name`, durably. Blocks.
-  [[nodiscard]] Result<void> CreateMarker(const std::string& name);
-  /// Removes the file `name`, durably. Blocks.
-  [[nodiscard]] Result<void> RemoveMarker(const std::string& name);
+  [[nodiscard]] NewestState& newest_state() { return newest_state_; }
   /// Removes the log segments whose first record is in [from, before). Blocks.
   [[nodiscard]] Result<void> RemoveSegments(uint64_t from, uint64_t before);
 
  private:
-  [[nodiscard]] bool DropMarker();
   [[nodiscard]] Result<void> RemoveAll();
   [[nodiscard]] Result<std::vector<std::string>> PathsOf(bool (*matches)(std::string_view name));
   [[nodiscard]] Result<void> SyncDirectories();
@@ -99,6 +96,7 @@ class StateDirectory {
   std::function<Result<void>()> claim_;
   HistoryId history_{};
   ClockFile clock_file_;
+  NewestState newest_state_;
   bool keeps_clock_ = false;
   bool replacing_ = false;
   bool has_previous_ = false;

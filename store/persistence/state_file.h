@@ -15,6 +15,8 @@ namespace cloakroom {
 /// A small, atomically replaced file in the data directory:
 ///     magic (8) | format u32 | contents | CRC-32C of all preceding bytes
 struct StateFile {
+  static constexpr std::string_view kSpareSuffix = ".spare";
+
   std::string path;
   std::string_view magic;
   uint32_t format = 1;
@@ -36,11 +38,12 @@ struct StateFile {
   ///   errors  kDamaged      the file is malformed, or its checksum is wrong
   ///           kUnavailable  written by a newer version
   [[nodiscard]] Result<std::optional<std::string>> Load(Disk& disk) const;
+  /// The bytes of a file with `contents`.
+  [[nodiscard]] std::string Sealed(std::string_view contents) const;
 
  private:
-  [[nodiscard]] std::string SparePath() const { return path + ".spare"; }
+  [[nodiscard]] std::string SparePath() const { return path + std::string(kSpareSuffix); }
   [[nodiscard]] Result<void> ExchangeWithSpare(Disk& disk, std::string_view contents) const;
-  [[nodiscard]] std::string Sealed(std::string_view contents) const;
 };
 
 }  // namespace cloakroom

@@ -7,6 +7,7 @@
 #include "store/base/log.h"
 #include "store/op/op_databases.h"
 #include "store/persistence/clock_file.h"
+#include "store/persistence/directory_files.h"
 #include "store/persistence/past_sessions.h"
 #include "store/rdb/dump_loader.h"
 #include "store/rows/id_scan.h"
@@ -132,21 +133,28 @@ Result<void> StateLoading::EndKept() {
   const bool is_backup = !options_.first.backup.empty();
   // Set the marker before Finish discards the evidence, so that it survives a crash.
   const bool loses_records = kept_->goes_back() || kept_->lacks_changes();
-  TRY(const bool lacks_log,
-      HasSnapshotWithoutItsLog(disk_, directory_.path(), directory_.log_path()));
+  bool lacks_files = false;
+  if (!is_backup && kept_->newest().sequence > 0) {
+    TRY(lacks_files, LacksFiles(disk_, directory_.path(), directory_.log_path(), *kept_));
+  }
   if (loses_records) TRY_VOID(SetPastMark(disk_, directory_.path(), true));
-  // This evidence stays, so a read-only directory may do without the marker.
-  if (lacks_log) static_cast<void>(SetPastMark(disk_, directory_.path(), true));
+  // A read-only directory keeps this evidence, and does without the marker.
+  const bool needs_evidence = lacks_files && !SetPastMark(disk_, directory_.path(), true);
+  // Finish may remove the newest segment, if that is empty or torn.
+  if (kept_->NewestSegment() != 0 && !needs_evidence)
+    static_cast<void>(directory_.newest_state().Forget());
   TRY(loaded_.is_marked_past, HasPastMark(disk_, directory_.path()));
   if (is_backup)
     past_cause_ = options_.first.is_past ? "the data was restored from an earlier state" : "";
   else if (loses_records)
     past_cause_ = kept_->goes_back() ? "the data was rolled back"
                                      : "the data is from before a damaged snapshot";
-  else if (lacks_log)
-    past_cause_ = "the data is from a snapshot whose log is missing";
+  else if (lacks_files)
+    past_cause_ = "the data is not the newest, because a snapshot or a file of the log is missing";
   else if (loaded_.is_marked_past)
-    past_cause_ = "the data is from before a cut of the log, or before a stop that saved nothing";
+    past_cause_ =
+        "the data is from a copied snapshot, or from before a cut of the log or a stop that saved "
+        "nothing";
   // New records will reuse the sequence numbers of discarded ones, so start a new history.
   if (kept_->goes_back()) TRY_VOID(MarkNewHistory(disk_, directory_.path()));
   TRY(loaded_.new_history, HasNewHistoryMark(disk_, directory_.path()));
@@ -286,7 +294,7 @@ bool StateLoading::HandlePastSessions() {
   } else {
     session_copy_ = std::make_unique<SnapshotWriter>(
         disk_, shard_.keys(), directory_.HeaderNow(),
-        SnapshotWriter::Options{.path = fmt::format("{}/{}", directory_.path(), kWithSessionsName),
+        SnapshotWriter::Options{.path = PathIn(directory_.path(), file_name::kWithSessions),
                                 .zstd_level = options_.zstd_level});
   }
   return session_copy_ != nullptr;
@@ -298,7 +306,7 @@ bool StateLoading::StepSessionCopy() {
   const Result<bool> more = session_copy_->Step(kLoadBytes);
   if (more && *more) return true;
   session_copy_.reset();
-  const std::string path = Shown(fmt::format("{}/{}", directory_.path(), kWithSessionsName));
+  const std::string path = Shown(PathIn(directory_.path(), file_name::kWithSessions));
   if (!more) {
     LeaveOutSessions(fmt::format(
         "The sessions could not be saved in {} ({}). To keep them, start from a copy of the data "

@@ -50,7 +50,7 @@ class StateLoading {
     bool needs_snapshot = false;    // a snapshot must be durable before the log continues
     bool is_marked_past = false;    // the marker of SetPastMark is set
     bool was_saved = false;         // the marker is only for this run, because the last stop saved
-    bool has_session_copy = false;  // this start has written kWithSessionsName
+    bool has_session_copy = false;  // this start has written with-sessions.img
     bool is_given = false;          // the operator chose this state over the newest one
   };
   [[nodiscard]] const Loaded& loaded() const { return loaded_; }
@@ -86,7 +86,7 @@ class StateLoading {
   bool time_resumed_ = false;  // ResumeTime was called
   bool waits_for_clock_ = false;
   std::string_view past_cause_;  // why the state may lack confirmed logouts; empty: it cannot
-  std::unique_ptr<SnapshotWriter> session_copy_;  // writes kWithSessionsName
+  std::unique_ptr<SnapshotWriter> session_copy_;  // writes with-sessions.img
   int64_t began_us_ = 0;
   int64_t told_us_ = 0;  // when the progress was logged last
   Loaded loaded_;

@@ -5,6 +5,7 @@
 
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
+#include "store/persistence/directory_files.h"
 #include "store/persistence/state_file.h"
 
 namespace cloakroom {
@@ -15,7 +16,7 @@ namespace {
 //     asked_from_us i64 | forced varint | taken varint | optional former host text, port varint
 // where an empty host means none.
 StateFile ReplicationStateFile(const std::string& directory) {
-  return {.path = directory + "/replication.state", .magic = "CLOAKREP"};
+  return {.path = PathIn(directory, file_name::kReplicationState), .magic = "CLOAKREP"};
 }
 
 void AppendPeer(std::string& out, const std::optional<PeerAddress>& peer) {

@@ -247,11 +247,20 @@ bool Recovery::lacks_changes() const {
          });
 }
 
+std::optional<HistoryId> Recovery::history() const {
+  return result_.records > 0 || !snapshot_history_ ? log_->reader().history() : snapshot_history_;
+}
+
+uint64_t Recovery::NewestSegment() const {
+  const WalReader& reader = log_->reader();
+  return std::max(reader.segments().empty() ? 0 : reader.segments().back().first,
+                  reader.leftovers().empty() ? 0 : reader.leftovers().back().first);
+}
+
 Result<Recovered> Recovery::Finish() {
   CHECK(!options_.read_only);
   TRY(result_.log, log_->Finish());
-  const bool replayed = result_.records > 0;
-  result_.history = replayed || !snapshot_history_ ? result_.log.history : snapshot_history_;
+  result_.history = history();
   // Ignore log records that are older than the snapshot.
   if (result_.log.newest.sequence < result_.newest.sequence) {
     result_.log_is_short =

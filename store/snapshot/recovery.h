@@ -76,6 +76,10 @@ class Recovery {
   [[nodiscard]] bool goes_back() const { return result_.went_back || !later_.empty(); }
   /// Whether a skipped snapshot had changes that the log does not have. Call after the last Step.
   [[nodiscard]] bool lacks_changes() const;
+  /// The history of the recovered state, if there is one. Call after the last Step.
+  [[nodiscard]] std::optional<HistoryId> history() const;
+  /// The first record of the log's newest segment, or 0 if it has none. Call after the last Step.
+  [[nodiscard]] uint64_t NewestSegment() const;
 
   /// Prepares the log for new records (see WalRecovery::Finish). Renames damaged snapshots and
   /// those after `until`.

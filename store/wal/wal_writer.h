@@ -116,6 +116,8 @@ class WalWriter {
   [[nodiscard]] uint64_t cumulative_bytes() const { return dropped_bytes_ + bytes(); }
   /// The oldest record in the log.
   [[nodiscard]] uint64_t first() const { return segments_.front().first; }
+  /// The first record of the newest segment.
+  [[nodiscard]] uint64_t newest_first() const { return segments_.back().first; }
   [[nodiscard]] size_t segments() const { return segments_.size(); }
   /// The segment that contains or will contain record `sequence`. No value if it was dropped.
   [[nodiscard]] std::optional<WalTail::SegmentFile> Find(uint64_t sequence) const;

@@ -81,11 +81,11 @@ class PersistentShard {
     return persistence->JobResult(*job);
   }
 
-  /// The files in /data without the clock file.
+  /// The files in /data without `clock` and `newest-state`.
   [[nodiscard]] std::vector<std::string> Files() {
     std::vector<std::string> files = *machine.disk.ListNow("/data");
     std::erase(files, "clock");
-    std::erase(files, "log-in-use");
+    std::erase(files, "newest-state");
     return files;
   }
   [[nodiscard]] std::vector<std::string> Segments() { return *machine.disk.ListNow("/data/log"); }

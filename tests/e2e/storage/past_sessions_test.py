@@ -119,6 +119,60 @@ class PastSessions(InFolder):
                 self.message()
                 self.server.stop()
 
+    def segments(self) -> list[pathlib.Path]:
+        return sorted(pathlib.Path(self.folder, "appendonlydir").glob("*.wal"))
+
+    def log_out_in_second_run(self, *options: str) -> None:
+        self.fill(self.start(*options))
+        self.server.stop()
+        self.start(*options).call("SESSION.DESTROY", self.token)
+        self.server.stop()
+
+    def check_each_way_to_load(self, *options: str) -> None:
+        self.check(self.start("--recover-from", self.folder, folder=self.empty()), False)
+        self.server.stop()
+        self.check_left_out(self.start(*options), *options)
+
+    def test_deleted_newest_segment(self) -> None:
+        self.log_out_in_second_run()
+        self.segments()[-1].unlink()
+        self.check_each_way_to_load()
+
+    def test_torn_first_record_of_the_newest_segment_keeps_sessions(self) -> None:
+        self.log_out_in_second_run()
+        os.truncate(self.segments()[-1], 70)
+        self.check(self.start(), True)
+        self.check(self.restart(), True)
+
+    def test_deleted_newest_snapshot_without_a_log(self) -> None:
+        self.log_out_in_second_run(*NO_LOG)
+        self.images()[-1].unlink()
+        self.check_each_way_to_load(*NO_LOG)
+
+    def test_copy_of_a_whole_directory_keeps_sessions(self) -> None:
+        for options in ((), NO_LOG):
+            folder = self.empty()
+            self.fill(self.start(*options, folder=folder))
+            self.server.stop()
+            copy = shutil.copytree(folder, self.empty() + "/copy")
+            self.check(self.start(*options, folder=copy), True)
+            self.server.stop()
+
+    def test_later_state_of_a_release_that_ignores_the_record_keeps_sessions(self) -> None:
+        for first in ((), NO_LOG):
+            record = pathlib.Path(self.empty(), "newest-state")
+            self.fill(self.start(*first, folder=str(record.parent)))
+            self.server.stop()
+            outdated = record.read_bytes()
+            self.start(*first, folder=str(record.parent))
+            self.server.stop()
+            for second in (NO_LOG, ()):
+                self.start(*second, folder=str(record.parent)).call("SET", "later", 1)
+                self.server.stop()
+                record.write_bytes(outdated)
+                self.check(self.start(*second, folder=str(record.parent)), True)
+                self.server.stop()
+
     def test_saved_stop_of_a_server_without_persistence_keeps_sessions(self) -> None:
         client = self.start("--appendonly", "no", "--save", "")
         self.fill(client)

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "store/operations/sessions/session.h"
+#include "store/persistence/directory_files.h"
 #include "store/sessions/session_space.h"
 #include "store/snapshot/snapshot_files.h"
 #include "tests/support/persistent_shard.h"
@@ -133,7 +134,7 @@ TEST_F(PastSessionsTest, WithoutALogOnlyAStopThatSavesKeepsSessions) {
   Stop();
   EXPECT_EQ(SessionsAfterCrash(), 0U);
   EXPECT_NE(node.persistence->history(), history);
-  EXPECT_THAT(node.Files(), testing::Contains(kWithSessionsName));
+  EXPECT_THAT(node.Files(), testing::Contains(file_name::kWithSessions));
 }
 
 TEST_F(PastSessionsTest, WithoutALogADamagedSnapshotEndsSessions) {
@@ -146,6 +147,56 @@ TEST_F(PastSessionsTest, WithoutALogADamagedSnapshotEndsSessions) {
   node.End();
   node.machine.disk.FlipBit("/data/" + SnapshotName(last), 8 * 40);
   EXPECT_EQ(SessionsAfterCrash(), 0U);
+}
+
+TEST_F(PastSessionsTest, DeletingTheNewestSegmentEndsSessionsOnce) {
+  node.options.log_segment_bytes = 1024;
+  ASSERT_TRUE(node.Start());
+  for (const bool is_begun_by_start : {true, false}) {
+    LogIn();
+    if (is_begun_by_start) {
+      ASSERT_EQ(SessionsAfterCrash(), 1U);
+    } else {
+      node.Put("long", std::string(2000, 'x'));
+      node.Pass(20);
+    }
+    node.Put("later");
+    node.Pass(20);
+    node.End();
+    ASSERT_TRUE(node.machine.disk.RemoveNow("/data/log/" + node.Segments().back()));
+    ASSERT_TRUE(node.machine.disk.SyncDirectoryNow("/data/log"));
+    EXPECT_EQ(SessionsAfterCrash(), 0U);
+    EXPECT_FALSE(node.Has("later"));
+  }
+  LogIn();
+  EXPECT_EQ(SessionsAfterCrash(), 1U);
+}
+
+// A start removes the newest segment if it is empty, and begins another one only later.
+TEST_F(PastSessionsTest, ACrashAtAnyStepOfAStartCostsNoSession) {
+  ASSERT_TRUE(node.Start());
+  LogIn();
+  ASSERT_EQ(SessionsAfterCrash(), 1U);
+  bool more = true;
+  for (int steps = 1; more; ++steps) {
+    node.Begin();
+    ASSERT_TRUE(node.persistence->Open());
+    for (int i = 0; i < steps && more; ++i) more = node.persistence->Load().value();
+    EXPECT_EQ(SessionsAfterCrash(), 1U) << "after step " << steps;
+  }
+}
+
+TEST_F(PastSessionsTest, ACrashAfterAnyRecordOfAChangingLogCostsNoSession) {
+  node.options.log_segment_bytes = 256;
+  ASSERT_TRUE(node.Start());
+  LogIn();
+  for (int records = 0; records < 20; ++records) {
+    for (int i = 0; i < records; ++i) {
+      node.Put("key");
+      node.persistence->Step();
+    }
+    ASSERT_EQ(SessionsAfterCrash(), 1U) << "after " << records << " records";
+  }
 }
 
 TEST_F(PastSessionsTest, TheDirectoryIsPastFromTheMomentTheLogIsSwitchedOff) {
