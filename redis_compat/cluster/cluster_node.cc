@@ -14,7 +14,6 @@
 #include "store/base/log.h"
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/rows/shard_rows.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/node_message.h"
 #include "store/replication/diverged_states.h"
 
@@ -70,7 +69,6 @@ TopologyNode ClusterNode::EntryFor(const Settings& settings) const {
 void ClusterNode::SetOptions(const Settings& settings) {
   const TopologyNode entry = EntryFor(settings);
   member_->SetSelf(entry);
-  admission_.set_standby(entry.standby);
   standby_watch_.set_option(entry.standby);
   requests_->set_id_margin(settings.persistence.id_margin);
   links_->SetAddress(entry.link_address());
@@ -141,6 +139,10 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
            .may_take_over = [this](NodeId node) { return disks_->MayTakeOver(*topology(), node); },
            .is_reached = std::bind_front(&ClusterNode::IsReachedSuccessor, this),
            .disk_hung_ms = [this](NodeId node) { return disks_->HungMs(node); },
+           .check_sender =
+               [this](NodeId from, const Topology& sent) {
+                 return links_->builds().CheckSender(from, sent);
+               },
            .may_be_second = [this] { return links_->MayBeDuplicate(); },
            .failed = [this](const Error& error) { events_.failed(error); }}));
   NodeLinks::Options options{.node = member_->node(),
@@ -160,7 +162,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                 if (!member_->Receive(from, message)) RecordStranger(from, message);
               },
           .accepted = [this](NodeConnection connection) { Accepted(std::move(connection)); }});
-  if (topology() != nullptr) links_->namesakes().Learn(*topology());
+  if (topology() != nullptr) links_->Learn(*topology());
   replica_network_ = std::make_unique<LinkNetwork>(*links_);
   shard_links_ = std::make_unique<ShardLinks>(
       env_.scheduler, *links_,
@@ -181,7 +183,6 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
       env_.clock, env_.disk, settings.persistence.directory, *member_,
       [this](const PeerAddress& to, std::string message) { links_->Send(to, std::move(message)); });
   TRY_VOID(supersession_->Load());
-  admission_.set_standby(settings.cluster.standby);
   standby_watch_.set_option(settings.cluster.standby);
   admission_.Ask(seeds_);
   return links_->Start();
@@ -305,12 +306,7 @@ void ClusterNode::AcceptClient(StreamPtr channel, std::string_view greeting,
 
 void ClusterNode::TakeDetour(ShardId shard, const PeerAddress& via) {
   health_.RecordDetour(shard);
-  // Nodes before build 4 relay connections only to the primary of their own shard.
-  const auto leads_there = [&](const TopologyNode& node) {
-    const TopologyShard* const its = topology()->ShardWith(node.id);
-    return node.link_address() == via &&
-           (Supports(node, Feature::kShardInGreeting) || (its != nullptr && its->id == shard));
-  };
+  const auto leads_there = [&via](const TopologyNode& node) { return node.link_address() == via; };
   if (std::ranges::any_of(topology()->nodes, leads_there)) shard_links_->To(shard).SetDetour(via);
 }
 
@@ -330,7 +326,7 @@ bool ClusterNode::ChangeTopology(Topology& next) {
 void ClusterNode::TopologyChanged() {
   const Topology& newest = *member_->topology();
   links_->SetCluster(newest.cluster);
-  links_->namesakes().Learn(newest);
+  links_->Learn(newest);
   ConfigureWatchdog();
   admission_.Learn(newest, self());
   shard_links_->Learn(newest, self());
@@ -352,7 +348,6 @@ void ClusterNode::ConfigureWatchdog() {
 /// Called when the topology or this node's role has changed.
 void ClusterNode::LearnSlots() {
   if (rows_ == nullptr || member_->topology() == nullptr) return;
-  event_relay_.OnTopologyChanged(*member_->topology());
   subscribers_->OnTopologyChanged(*member_->topology(), self());
   if (moves_ == nullptr) return rows_->OnTopologyChanged(*member_->topology());
   moves_->OnTopologyChanged();

@@ -213,7 +213,7 @@ class ClusterNode final : public ClusterControl {
     return had_many_ ? &logins_->cross_shard() : nullptr;
   }
   [[nodiscard]] UserChecks* user_checks() override {
-    return has_many_ ? logins_->checks() : nullptr;
+    return has_many_ ? &logins_->checks() : nullptr;
   }
   [[nodiscard]] SharedScripts* scripts() override { return &scripts_; }
   void SetRunningRequest(std::string_view request) override {

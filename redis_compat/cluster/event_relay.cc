@@ -2,7 +2,6 @@
 
 #include "redis_compat/command/cluster/cluster_settings.h"
 #include "store/base/coding.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -22,11 +21,6 @@ void Append(std::string& out, std::string_view channel, std::string_view payload
 
 }  // namespace
 
-void EventRelay::OnTopologyChanged(const Topology& newest) {
-  // An older node would show user names to subscribers without access to the namespace.
-  allows_logins_ = AllSupport(newest, Feature::kSessionChecks);
-}
-
 void EventRelay::Announce(const Topology& newest, NodeId self, bool wants_logins) {
   const int64_t now_us = clock_.MonotonicUs();
   const bool is_due = announced_us_ == 0 || now_us - announced_us_ >= kAnnounceUs;
@@ -36,8 +30,7 @@ void EventRelay::Announce(const Topology& newest, NodeId self, bool wants_logins
   version_ = newest.version;
   for (const TopologyShard& shard : newest.shards)
     if (shard.primary != kNoNode && shard.primary != self)
-      post_(shard.primary, NodeMessageKind::kListens,
-            wants_logins && allows_logins_ ? kWantsLogins : "");
+      post_(shard.primary, NodeMessageKind::kListens, wants_logins ? kWantsLogins : "");
 }
 
 void EventRelay::OnMessage(const NodeMessage& message, const Topology& newest) {
@@ -80,15 +73,10 @@ void EventRelay::PublishFromReplica(const Topology& newest, NodeId self, std::st
 
 void EventRelay::Flush(const Topology& newest, NodeId self, const ReplicaAcks& acks) {
   const TopologyShard* const own = newest.ShardWith(self);
-  const auto kind_for = [&newest](NodeId node) {
-    const TopologyNode* const entry = newest.Find(node);
-    const bool knows = entry != nullptr && Supports(*entry, Feature::kClusterSettings);
-    return knows ? NodeMessageKind::kShardEvents : NodeMessageKind::kKeyEvents;
-  };
   if (!events_.empty()) held_.emplace_back(acks.session_change(), events_);
   for (; !held_.empty() && held_.front().first <= acks.read_index(); held_.pop_front())
     for (const auto& [node, until_us] : listeners_)
-      post_(node, kind_for(node), held_.front().second);
+      post_(node, NodeMessageKind::kShardEvents, held_.front().second);
   for (const auto& [node, until_us] : listeners_) {
     if (all_messages_.empty()) continue;
     const TopologyShard* const its = newest.ShardWith(node);

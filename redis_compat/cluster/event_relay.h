@@ -20,7 +20,7 @@ namespace cloakroom {
 /// registers with the primaries of all shards. As with all pub/sub messages, some may be lost.
 ///
 /// Key events travel in kShardEvents, so that kEventsOwn can hide them from some subscribers.
-/// kKeyEvents carries the messages that clients publish, and for older builds the events too.
+/// kKeyEvents carries the messages that clients publish.
 class EventRelay final : public RemoteListeners {
  public:
   using Post = std::function<void(NodeId to, NodeMessageKind kind, std::string_view payload)>;
@@ -32,7 +32,6 @@ class EventRelay final : public RemoteListeners {
   EventRelay(Clock& clock, Post post, Receive receive)
       : clock_(clock), post_(std::move(post)), receive_(std::move(receive)) {}
 
-  void OnTopologyChanged(const Topology& newest);
   /// Registers this node's subscribers with the primaries, if that is due.
   ///   wants_logins  whether some of them may listen to a session channel
   void Announce(const Topology& newest, NodeId self, bool wants_logins);
@@ -53,7 +52,7 @@ class EventRelay final : public RemoteListeners {
   // RemoteListeners
   [[nodiscard]] bool any() const override { return !listeners_.empty(); }
   [[nodiscard]] bool WantsLogins(bool has_local) const override {
-    return (has_local && allows_logins_) || logins_until_us_ != 0;
+    return has_local || logins_until_us_ != 0;
   }
   void Deliver(std::string_view channel, std::string_view payload) override;
 
@@ -69,7 +68,6 @@ class EventRelay final : public RemoteListeners {
   std::deque<std::pair<uint64_t, std::string>> held_;
   int64_t logins_until_us_ = 0;  // until when a node wants the session channels, or 0
   bool wants_logins_ = false;    // whether the last announcement asked for session channels
-  bool allows_logins_ = false;   // whether all nodes supported session channels at that time
   int64_t announced_us_ = 0;
   uint64_t version_ = 0;  // the topology version at the last announcement
 };

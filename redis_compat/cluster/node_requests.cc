@@ -18,7 +18,6 @@
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/slots/slot_plan.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
 #include "store/replication/diverged_states.h"
 
@@ -335,7 +334,6 @@ Result<JobId> NodeRequests::Reweigh(ShardId shard, Weight weight) {
 Result<JobId> NodeRequests::Dedicate(ShardId shard, bool dedicated) {
   const auto check = [this, shard, dedicated](const Topology& now) -> Result<void> {
     if (!dedicated) return {};
-    TRY_VOID(CheckSupport(&now, Feature::kRows, "dedicated shards need"));
     const TopologyShard& its = *now.FindShard(shard);
     if (its.leaves || its.weight == 0)
       return Fail(Code::kUnavailable, "shard {} takes no slots: {}", shard,
@@ -449,8 +447,7 @@ bool NodeRequests::AllHave(uint64_t version) {
   const bool may_ask = now_us >= asks_versions_us_;
   bool all = true;
   for (const TopologyNode& node : topology()->nodes) {
-    const bool answers = node.id != self() && Supports(node, Feature::kClusterSettings);
-    if (!answers || !IsReachable(node.id) || versions_[node.id] >= version) continue;
+    if (node.id == self() || !IsReachable(node.id) || versions_[node.id] >= version) continue;
     all = false;
     if (may_ask) member_.Post(node.id, NodeMessageKind::kVersion, {});
   }

@@ -92,6 +92,9 @@ ClusterHealth ClusterNode::Health() {
     health.why_not_ready = std::move(why);
   if (health.why_not_ready.empty() && has_shard_ && supersession_->is_asking())
     health.why_not_ready = "this node is asking the standbys whether they were promoted";
+  if (!health.why_not_ready.empty())
+    if (std::vector<std::string> refusals = links_->builds().Refusals(); !refusals.empty())
+      health.why_not_ready = std::move(refusals.front());
   if (successor_ != kNoCluster) health.why_not_ready = supersession_->Notice();
   if (links_->namesakes().is_second()) health.why_not_ready = kKeptOut;
   return health;
@@ -124,7 +127,12 @@ std::vector<ClusterWarning> ClusterNode::Warnings() const {
     if (!text.empty()) warnings.push_back({kind, std::move(text)});
   };
   add("cluster_outside", admission_.WhyOutside(topology(), self()));
+  for (std::string& text : links_->builds().Refusals()) add("cluster_node", std::move(text));
   if (topology() == nullptr) return warnings;
+  // A node that is in contact is about to replace its entry.
+  for (const TopologyNode& node : topology()->nodes)
+    if (node.id != self() && !IsAlive(member_->SinceContactMs(node.id)))
+      add("cluster_node", OldEntryWarning(node));
   add("cluster_stranger", supersession_->Notice());
   add("cluster_secret", admission_.WhoHasAnotherSecret(*topology()));
   if (HasStranger()) add("cluster_stranger", stranger_);

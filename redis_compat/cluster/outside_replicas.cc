@@ -7,7 +7,6 @@
 
 #include "redis_compat/command/cluster/outside_replica_setting.h"
 #include "store/base/text/utf8.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -34,7 +33,7 @@ bool OutsideReplicas::Change(Topology& next, uint64_t led_epoch,
   bool changes = false;
   const int64_t now_us = clock_.MonotonicUs();
   streams.ForEach([&](const ReplicationStreams::Replica& replica) {
-    if (replica.member != 0 || !replica.present || !AllSupport(next, Feature::kStandbys)) return;
+    if (replica.member != 0 || !replica.present) return;
     const std::string name =
         NamespaceSetting(kOutsideSetting, fmt::format("{}:{}", replica.host, replica.port));
     if (!connected_us_.contains(name) && connected_us_.size() == kOutsideReplicasMax) return;

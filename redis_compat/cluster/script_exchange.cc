@@ -5,7 +5,6 @@
 #include "redis_compat/script/sha1_text.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/heartbeats.h"
 
 namespace cloakroom {
@@ -29,7 +28,7 @@ void ScriptExchange::Attach(uint64_t run, JobTable& jobs, Events events) {
 }
 
 void ScriptExchange::Learn(const Topology& newest, NodeId self) {
-  const bool is_on = newest.Find(self) != nullptr && AllSupport(newest, Feature::kSharedScripts);
+  const bool is_on = newest.Find(self) != nullptr;
   std::erase_if(peers_, [&](const auto& each) { return !is_on || !newest.Find(each.first); });
   for (const TopologyNode& node : newest.nodes) {
     if (!is_on || node.id == self) continue;
@@ -41,7 +40,7 @@ void ScriptExchange::Learn(const Topology& newest, NodeId self) {
     const bool has_link = HasNode(newest.voters, node.id) || HasNode(newest.voters, self);
     if (!has_link && !IsFullMesh(newest)) peer->second.ask_us = INT64_MAX;
   }
-  DCHECK(!peers_.contains(self) && (is_on || peers_.empty()));  // no scripts go to older builds
+  DCHECK(!peers_.contains(self) && (is_on || peers_.empty()));
   due_us_ = 0;
 }
 

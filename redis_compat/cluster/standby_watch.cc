@@ -8,7 +8,6 @@
 
 #include "store/base/inject_bug.h"
 #include "store/base/number.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
 
 namespace cloakroom {
@@ -86,8 +85,7 @@ bool StandbyWatch::Change(Topology& next, const ClusterMember& member, const Sha
   if (lag_ms_.value_or(0) < kLagClearedMs) return next.settings.erase(name) > 0;
   const TimeMs complete_ms = shard.now() - *lag_ms_;
   const std::optional<TimeMs> recorded_ms = RecordedCompleteMs(next, member.shard());
-  if (*lag_ms_ < kLagRecordedMs || !AllSupport(next, Feature::kStandbyWaits) ||
-      (recorded_ms && complete_ms < *recorded_ms + kRecordOutdatedMs))
+  if (*lag_ms_ < kLagRecordedMs || (recorded_ms && complete_ms < *recorded_ms + kRecordOutdatedMs))
     return false;
   next.settings[name] = std::to_string(complete_ms);
   return true;

@@ -6,7 +6,6 @@
 
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -38,7 +37,7 @@ void SubscriberExchange::OnTopologyChanged(const Topology& newest, NodeId self) 
   for (const TopologyNode& node : newest.nodes) {
     if (node.id == self)
       memory_bytes_max_ = std::max((size_t{node.memory_mib} << 20) / kMemoryShare, kMemoryBytesMin);
-    if (node.id == self || !Supports(node, Feature::kSubscriberCounts)) continue;
+    if (node.id == self) continue;
     peers_.insert(before.extract(node.id));
     Peer& peer = peers_.try_emplace(node.id, hash_).first->second;
     const TopologyShard* const shard = newest.ShardWith(node.id);

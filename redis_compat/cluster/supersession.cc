@@ -10,7 +10,6 @@
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/cluster/links/link_address.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
 #include "store/persistence/directory_files.h"
 
@@ -118,11 +117,9 @@ bool Supersession::IsUnreachable(const TopologyNode& node) const {
          member_.SinceContactMs(node.id).value_or(INT64_MAX) > kStandbyUnreachableMs;
 }
 
-/// Other messages prove nothing, because they may have been queued since before a promotion. But a
-/// standby of 0.6.0 sends no answer.
+/// Other messages prove nothing, because they may have been queued since before a promotion.
 bool Supersession::OwesAnswer(const TopologyNode& node) const {
-  return node.standby && node.id != member_.node() && !answered_.contains(node.id) &&
-         (Supports(node, Feature::kStandbyWaits) || IsUnreachable(node));
+  return node.standby && node.id != member_.node() && !answered_.contains(node.id);
 }
 
 /// Only the process at the standby's listed address receives this number.

@@ -50,9 +50,6 @@ struct Routing {
   bool asks_dedicated = false;
   /// Whether to forward the command even for a cluster-aware client, instead of replying MOVED.
   bool (*is_never_redirected)(Args args) = nullptr;
-  /// The index of an option with one operand that the command can do without, and that an older
-  /// node of this cluster would reject. It is removed before the command is routed. 0: none.
-  size_t (*too_new_option)(const Topology& topology, Args args) = nullptr;
 
   // How the replies are merged.
 

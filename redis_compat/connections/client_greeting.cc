@@ -29,9 +29,7 @@ std::optional<LastWrite> LastWrite::Of(std::string_view bytes) {
 
 std::string EncodeGreeting(const ClientGreeting& greeting) {
   std::string out;
-  AppendInt(out, static_cast<uint8_t>(greeting.shard == kNoShard   ? 1
-                                      : greeting.confirmed_at == 0 ? 2
-                                                                   : 3));
+  AppendInt(out, static_cast<uint8_t>(greeting.confirmed_at == 0 ? 2 : 3));
   AppendSized(out, greeting.user);
   AppendVarint(out, greeting.db);
   AppendInt(out, static_cast<uint8_t>(greeting.protocol));
@@ -42,7 +40,6 @@ std::string EncodeGreeting(const ClientGreeting& greeting) {
                                       (greeting.takes_notices ? kTakesNoticesBit : 0)));
   AppendSized(out, greeting.address);
   AppendSized(out, greeting.name);
-  if (greeting.shard == kNoShard) return out;
   AppendVarint(out, greeting.shard);
   out.append(LastWrite::kBytes, '\0');
   greeting.last_write.StoreAt(out.data() + out.size() - LastWrite::kBytes);

@@ -34,7 +34,7 @@ struct LastWrite {
 /// Describes the client of a forwarded channel. The forwarding node sends it first, so
 /// that the primary can list and treat the client like one of its own.
 ///
-///     byte    the version: 3 after a kConfirm, 2 for nodes of build 4 and later, else 1
+///     byte    the version: 3 after a kConfirm, else 2. Only 0.7.0 sends 1
 ///     sized   user
 ///     varint  database
 ///     byte    version of RESP: 2 or 3

@@ -376,22 +376,6 @@ void Iteration::Execute(const Item& item) {
   Finish(connection, outcome, start);
 }
 
-/// Removes Routing::too_new_option from a request's arguments, and returns the request's new
-/// encoding. Returns an empty string if there is no such option.
-std::string Iteration::DropTooNewOption(Item& item, const Routing& routing) {
-  std::string bytes;
-  if (routing.too_new_option == nullptr || control_.cluster == nullptr) return bytes;
-  const Topology* const topology = control_.cluster->topology();
-  if (topology == nullptr) return bytes;
-  const size_t option = routing.too_new_option(*topology, ArgsOf(item));
-  if (option == 0) return bytes;
-  const auto rest = std::span(args_.views).subspan(item.first_arg, item.arg_count).subspan(option);
-  std::shift_left(rest.begin(), rest.end(), 2);
-  item.arg_count -= 2;
-  AppendCommand(bytes, ArgsOf(item).all());
-  return bytes;
-}
-
 /// Forwards a request to the primary, or suspends it until the primary's earlier replies arrive.
 /// Returns false if the request should run locally.
 bool Iteration::Forwards(Item& item) {
@@ -405,10 +389,7 @@ bool Iteration::Forwards(Item& item) {
   if (command != nullptr && (command->spec->flags & kAllowBusy) != 0 &&
       command->spec->routing.asks_all() && dispatcher_.busy())
     command = nullptr;
-  const bool is_whole = command != nullptr && !connection.client.IsPartOfFanOut(command->full_name);
-  const std::string shortened = is_whole ? DropTooNewOption(item, command->spec->routing) : "";
-  const std::string_view bytes =
-      shortened.empty() ? connection.input().unread().substr(0, item.bytes) : shortened;
+  const std::string_view bytes = connection.input().unread().substr(0, item.bytes);
   switch (forwarder_->Take(connection, command, ArgsOf(item), item.prepared.first_key, bytes)) {
     case Forwarder::Verdict::kHere:
       return false;

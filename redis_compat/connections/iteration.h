@@ -132,7 +132,6 @@ class Iteration final : public ConnectionEvents {
   void ExecuteGroup();
   void Execute(const Item& item);
   [[nodiscard]] bool Forwards(Item& item);
-  [[nodiscard]] std::string DropTooNewOption(Item& item, const Routing& routing);
   void Suspend(const Item& item, Queue queue);
   void ServeBlocked();
   static void RecordLease(const Item& item);

@@ -8,7 +8,6 @@
 #include "redis_compat/dispatch/redirection.h"
 #include "redis_compat/dispatch/unknown_command.h"
 #include "store/cluster/rows/shard_rows.h"
-#include "store/cluster/topology/features.h"
 #include "store/collections/stream_type.h"
 #include "store/collections/value_types.h"
 #include "store/keyspace/restore_mark.h"
@@ -53,8 +52,6 @@ std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
       return refusal;
   if (RefusesData(client, args, *command)) [[unlikely]]
     return Error{Code::kVerbatim, data_refusal_};
-  if ((flags & kTableCommand) != 0 && rows_.refusal()) [[unlikely]]
-    return rows_.refusal();
   if (shard_.durability().Refuses() && NeedsAdmission(client) &&
       !TakesWrite(client, args, *command)) [[unlikely]]
     return shard_.durability().refusal();
@@ -106,19 +103,6 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
                              "seconds, so it may lack logouts. Read sessions on the primary.",
                              RoleLimits::kLostMaxMs / 1000)};
   return std::nullopt;
-}
-
-Result<void> CheckNodesApply(const ClusterControl* cluster, const Keyspace& keys, OpKind kind) {
-  const Topology* const topology = cluster == nullptr ? nullptr : cluster->topology();
-  if (topology == nullptr) return {};
-  const std::optional<CollectionOp> op = CollectionOpOf(kind);
-  // Allow value types that the shard already stores. An older node that joins later cannot load the
-  // shard's snapshot anyway, and must not block its writes.
-  if (!op || (IsGroupOp(kind) ? keys.UsedGroups() : op->type <= keys.NewestType())) return {};
-  const CollectionType::Since since = IsGroupOp(kind) ? kGroupsSince : TypeOf(op->type).since();
-  const Feature feature{since.node_build};
-  if (AllSupport(*topology, feature)) return {};
-  return CheckSupport(topology, feature, fmt::format("{} need", since.plural));
 }
 
 LogUse LogUseOf(const ClientState& client, const CommandSpec& spec, Args args) {

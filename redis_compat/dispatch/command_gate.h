@@ -38,9 +38,8 @@ class ShardRows;
 /// client's state and permissions, and the shard's role. Clients and scripts pass the same checks.
 class CommandGate {
  public:
-  CommandGate(const Registry& registry, const Shard& shard, const ShardRows& rows,
-              ServerControl& server)
-      : registry_(registry), shard_(shard), rows_(rows), server_(server) {}
+  CommandGate(const Registry& registry, const Shard& shard, ServerControl& server)
+      : registry_(registry), shard_(shard), server_(server) {}
 
   /// Makes subsequent commands fail with `error`, because they belong to another node or to no
   /// single shard. An empty `error` clears this.
@@ -85,15 +84,10 @@ class CommandGate {
 
   const Registry& registry_;
   const Shard& shard_;
-  const ShardRows& rows_;
   ServerControl& server_;
   RoleLimits role_limits_;
   std::string misroute_;  // the error set by SetMisroute
   std::string data_refusal_;
 };
-
-/// Checks that all nodes of the cluster, if there is one, have the type that an op needs.
-[[nodiscard]] Result<void> CheckNodesApply(const ClusterControl* cluster, const Keyspace& keys,
-                                           OpKind kind);
 
 }  // namespace cloakroom

@@ -19,7 +19,6 @@
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/user_checks.h"
 #include "store/cluster/rows/shard_rows.h"
-#include "store/cluster/topology/features.h"
 #include "store/op/op_reader.h"
 #include "store/op/session_op.h"
 #include "store/sessions/session_space.h"
@@ -83,7 +82,7 @@ Executor::Executor(const Registry& registry, Services& services, ServerControl& 
       clock_(services.rpc().clock),
       random_(random),
       services_(services),
-      gate_(registry, shard_, services.rows(), server),
+      gate_(registry, shard_, server),
       transactions_(shard_, server, gate_),
       meter_(clock_, server) {}
 
@@ -197,8 +196,6 @@ struct Executor::CallState {
     reply.Flush();
   }
   if (buffers_.has_hard_limit() && !batch_.empty() && done) done = CheckHardLimit(ctx, call.args);
-  if (batch_.newest_put() != OpKind{} && done) [[unlikely]]
-    done = CheckNodesApply(server_.cluster, ctx.keys, batch_.newest_put());
   if (shard_.budgets().limited() && done && !call.client.multi.in_exec &&
       MayGrow(*call.command.spec) && !ctx.needs_no_memory) [[unlikely]] {
     // Reserve log space first, so that nothing is evicted for a write that a full log would reject.
@@ -320,12 +317,11 @@ void Executor::BeginAudit(const ClientState& client, const Command& command, Arg
   const ClientState& caller = client.origin.is_script ? scripts_->caller() : client;
   audit_.BeginRun(caller, *command.spec, args);
   if ((command.spec->flags & kAudited) == 0) return;
-  // A command for all shards is audited by the node that sends it, unless that node is too old.
+  // A command for all shards is audited by the node that sends it.
   const Routing& routing = command.spec->routing;
   const bool is_part = client.origin.is_forwarded && !client.multi.in_exec &&
                        (routing.asks_all() || (routing.may_scatter() && client.route.is_gathered));
-  if (!is_part || !CheckSupport(server_.cluster->topology(), Feature::kIncidents, ""))
-    audit_.BeginCommand(caller, command, args);
+  if (!is_part) audit_.BeginCommand(caller, command, args);
 }
 
 void Executor::TrackRead(const ClientState& client, const CommandSpec& spec, Args args) {

@@ -4,13 +4,12 @@
 
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
-#include "store/cluster/topology/features.h"
 #include "store/operations/sessions/logout_quota.h"
 
 namespace cloakroom {
 
-bool AsksToConfirm(ClientState& client, const Shard& shard, const ClusterControl* cluster,
-                   std::string_view ns, std::string_view user, std::string& out) {
+bool AsksToConfirm(ClientState& client, const Shard& shard, std::string_view ns,
+                   std::string_view user, std::string& out) {
   // A forwarded revocation is never delayed this long, because a dead link is closed much sooner.
   constexpr TimeMs kDelayMaxMs = 60 * kSecondMs;
   // The minimum time for which a delayed revocation stays confirmed, so that frequent other
@@ -25,9 +24,8 @@ bool AsksToConfirm(ClientState& client, const Shard& shard, const ClusterControl
                             : user == kEveryUser ? space.users().RevokedAt(*found, user, now)
                                                  : LastRevocation(space, *found, user, now);
   if (revoked_at > std::max(client.route.confirmed_at, now - kDelayMaxMs) &&
-      now - client.route.confirmed_at >= kConfirmedForMs &&
-      AllSupport(*cluster->topology(), Feature::kConfirmations) &&
-      !InjectBug(Bug::kRunsLateRevocation) && !InjectBug(Bug::kServesAbandonedLink)) {
+      now - client.route.confirmed_at >= kConfirmedForMs && !InjectBug(Bug::kRunsLateRevocation) &&
+      !InjectBug(Bug::kServesAbandonedLink)) {
     AppendInt(out += kConfirm, static_cast<uint64_t>(now));
     return true;
   }

@@ -8,7 +8,6 @@
 #include "store/base/coding.h"
 #include "store/base/hash.h"
 #include "store/base/number.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
 
 namespace cloakroom {
@@ -174,14 +173,12 @@ void ShardForecast::Tell(TimeMs now, FunctionRef<void(NodeId to, std::string_vie
     AppendVarint(payload, calls);
   }
   for (const TopologyNode& node : topology()->nodes)
-    if (node.id != server_.cluster->self() && Supports(node, Feature::kClusterSettings))
-      post(node.id, payload);
+    if (node.id != server_.cluster->self()) post(node.id, payload);
 }
 
 // Each hold is a topology setting named after its reason. The value is the expiry in Unix
 // milliseconds, followed by a command name.
 bool ShardForecast::Change(Topology& next, TimeMs wall_ms) {
-  if (!AllSupport(next, Feature::kBackups)) return false;
   bool changes = false;
   for (size_t i = 1; i < std::size(kAdvice); ++i) {
     const auto obstacle = static_cast<Obstacle>(i);

@@ -14,7 +14,6 @@
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/rows/shard_rows.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -89,7 +88,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   if (client.auth.rights != nullptr && LacksRight(client, command, args)) [[unlikely]]
     return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
   const bool of_rows = command != nullptr && (command->spec->flags & kTableCommand) != 0;
-  if (of_rows && (client.multi.is_open || dispatcher_.services().rows().refusal())) [[unlikely]]
+  if (of_rows && client.multi.is_open) [[unlikely]]
     return RunHere(connection, command, false);  // the dispatcher rejects the command
   if (command != nullptr && dispatcher_.gate().RefusesData(client, args, *command)) [[unlikely]]
     return RunHere(connection, command, false);
@@ -453,13 +452,12 @@ Forwarding::Verdict Forwarding::TakeUnforwardable(Connection& connection, const 
       // If a revocation may have been delayed, ask its sender to confirm it first, because the
       // other shards will accept it from this node unchecked.
       if ((spec.flags & kWrite) != 0 && args.size() > 2 &&
-          AsksToConfirm(client, dispatcher_.shard(), control_.cluster, args[1], args[2],
+          AsksToConfirm(client, dispatcher_.shard(), args[1], args[2],
                         connection.output.Writer(iteration_.replies().pool())))
         return Verdict::kElsewhere;
       return TakeMultiShard(connection, *command, args, to, {});
     }
-    if (is_part && AllSupport(*control_.cluster->topology(), Feature::kSessionTransits))
-      to.kind = Kind::kAll;
+    if (is_part) to.kind = Kind::kAll;
   }
   if (to.kind == Kind::kAll && (spec.flags & kWrite) != 0 && AnyHeld()) return Verdict::kPaused;
   if (spec.routing.has_cursor() && client.origin.cluster_aware) return Verdict::kHere;

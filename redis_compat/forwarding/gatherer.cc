@@ -14,7 +14,6 @@
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/session_transits.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -25,15 +24,13 @@ constexpr std::string_view kShardUnreachable = "-CLUSTERDOWN The shard is unreac
 
 /// Encodes the CLUSTER TRANSITS request that follows a command to all shards. Returns an empty
 /// string if none is needed.
-std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, Args args,
-                            TimeMs delay_ms) {
+std::string TransitsRequest(const CommandSpec& spec, Args args, TimeMs delay_ms) {
   std::string bytes;
   std::vector<size_t> users;
   (void)FindKeys(spec, args, users);
   std::string user(users.size() == 1 ? args[users[0]] : "");
   if (spec.routing.user_in_key != nullptr) user = spec.routing.user_in_key(user);
-  if (spec.routing.on_transit != Routing::OnTransit::kNever &&
-      AllSupport(topology, Feature::kSessionTransits))
+  if (spec.routing.on_transit != Routing::OnTransit::kNever)
     AppendCommand(
         bytes, {"CLUSTER", "TRANSITS", args.size() > 1 && UsesNamespace(spec) ? args[1] : "", user,
                 std::to_string(delay_ms)});
@@ -133,8 +130,7 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, boo
   // be empty.
   if (of_data)
     all.Settle(all.ExpectOwners(), fmt::format("$16\r\n{:016x}\r\n", router_.owners_number()));
-  const std::string transits =
-      TransitsRequest(*control_.cluster->topology(), *command.spec, args, delay_ms);
+  const std::string transits = TransitsRequest(*command.spec, args, delay_ms);
   std::string bytes;
   for (const ShardId shard : router_.shards()) {
     if (routing.asks_dedicated && !router_.HasSlots(shard) && !SeemsDead(shard)) {

@@ -99,12 +99,11 @@ bool Gathering::agrees() const {
 
 bool Gathering::needs_another() const {
   const ShardReplies replies = Replies();
-  // On a new channel, an older primary mistakes one part of a multi-shard command for the whole
-  // command, and rejects it.
-  const auto was_mistaken = [](const ShardReply& reply) {
+  // A part that needed a confirmation repeats the whole round: see PrimaryChannel::Confirm.
+  const auto was_turned_back = [](const ShardReply& reply) {
     return reply.was_resent && reply.bytes.starts_with("-TRYAGAIN");
   };
-  return !replies.owners_agree || std::ranges::any_of(replies.all, was_mistaken) ||
+  return !replies.owners_agree || std::ranges::any_of(replies.all, was_turned_back) ||
          (routing_.needs_repeat != nullptr && routing_.needs_repeat(replies));
 }
 

@@ -6,7 +6,6 @@
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 
@@ -81,10 +80,7 @@ bool Primaries::WasStalledBy(std::string_view request) const {
 }
 
 StreamPtr Primaries::OpenChannel(ShardId shard, ClientGreeting greeting) {
-  const Topology* const topology = control_.cluster->topology();
-  const TopologyShard* const found = topology == nullptr ? nullptr : topology->FindShard(shard);
-  const TopologyNode* const primary = found == nullptr ? nullptr : topology->Find(found->primary);
-  if (primary != nullptr && Supports(*primary, Feature::kShardInGreeting)) greeting.shard = shard;
+  greeting.shard = shard;
   if (!is_here_ || shard != router_.local_shard()) return open_(shard, EncodeGreeting(greeting));
   auto [near, remote] = loopback_.MakeStream();
   accept_(std::move(remote), greeting);

@@ -9,7 +9,6 @@
 #include "redis_compat/resp/redis_url.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
-#include "store/cluster/topology/features.h"
 #include "store/persistence/state_file.h"
 
 namespace cloakroom {
@@ -183,8 +182,7 @@ void CopyOutJobs::Record(const std::string& target) {
 
 void CopyOutJobs::Learn(const Topology& topology, NodeId self) {
   const TopologyShard* const shard = topology.ShardWith(self);
-  is_shared_ = shard != nullptr && AllSupport(topology, Feature::kWarnings) &&
-               !InjectBug(Bug::kForgetsCopyOut);
+  is_shared_ = shard != nullptr && !InjectBug(Bug::kForgetsCopyOut);
   is_primary_ = shard != nullptr && (!is_shared_ || shard->primary == self);
   if (is_shared_) {
     const auto setting = topology.settings.find(CopyTargetSetting(*shard));

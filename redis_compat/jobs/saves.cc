@@ -6,7 +6,6 @@
 #include "redis_compat/jobs/backup_path.h"
 #include "store/base/check.h"
 #include "store/base/text/dated_name.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -112,7 +111,7 @@ JobId Saves::RecordBackup(ClusterControl* cluster) {
   const JobId local = jobs_.Begin();
   persistence_->last_backup().Set(now_ms, [this, local] { jobs_.End(local, Result<void>()); });
   const Topology* const topology = cluster == nullptr ? nullptr : cluster->topology();
-  if (topology == nullptr || !AllSupport(*topology, Feature::kBackups)) return local;
+  if (topology == nullptr) return local;
   return cluster->requests().Set(kLastBackupSetting, std::to_string(now_ms)).value_or(local);
 }
 

@@ -4,7 +4,6 @@
 
 #include "store/base/hash.h"
 #include "store/base/number.h"
-#include "store/cluster/topology/features.h"
 #include "store/table/table.h"
 
 namespace cloakroom {
@@ -41,9 +40,7 @@ KeyPlace PlaceOf(const CommandSpec& spec, Args args, const KeyRef& first_key) {
   return {routing.split != nullptr ? KeyPlace::Kind::kSplit : KeyPlace::Kind::kCrossed, slot};
 }
 
-bool SplitsTransactions(const Topology* topology) {
-  return kMultiSplit.IsOn(topology) && AllSupport(*topology, Feature::kClusterSettings);
-}
+bool SplitsTransactions(const Topology* topology) { return kMultiSplit.IsOn(topology); }
 
 void QueueSlots::Add(const Command& command, Args args, KeyPlace place) {
   using enum KeyPlace::Kind;

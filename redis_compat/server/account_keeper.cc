@@ -14,7 +14,6 @@
 #include "store/base/coding.h"
 #include "store/base/log.h"
 #include "store/cluster/rows/shard_rows.h"
-#include "store/cluster/topology/features.h"
 #include "store/persistence/directory_files.h"
 #include "store/persistence/state_file.h"
 
@@ -49,28 +48,6 @@ Result<void> CheckUsersFit(const Topology& topology, const std::vector<SettingCh
       Code::kOutOfRange,
       "the names and rules of all accounts would have {} bytes, and the limit in a cluster is {}",
       after, kUsersBytesMax);
-}
-
-/// Checks that all nodes know `rules`, and the commands and categories that they name. An older
-/// node would lock the account out.
-Result<void> CheckNodesKnowRules(const Topology& topology, const Registry& registry,
-                                 std::string_view rules) {
-  Result<void> known;
-  ForEachName(rules, [&](std::string_view rule) {
-    if (known && rule == kQueueWorkerRule)
-      known = CheckSupport(&topology, Feature::kQueueWorkers, "the rule queue-worker needs");
-    const size_t name = rule.find_first_not_of("(+-@");
-    if (!known || name == rule.npos || rule.find_first_of("+-") > name) return;
-    rule = rule.substr(name, rule.find_first_of("|)") - name);
-    if (HasName("id user friend", rule.substr(0, rule.find('.'))))
-      known = CheckSupport(&topology, Feature::kRows, "ids, users and friendships need");
-    const Command* const command = registry.FindOriginal(rule);
-    for (const Feature feature :
-         {Feature::kSessionChecks, Feature::kIncidents, Feature::kUpdatesByUser})
-      if (known && command != nullptr && command->spec->since == ReleaseOf(feature))
-        known = CheckSupport(&topology, feature, fmt::format("a rule for {} needs", rule));
-  });
-  return known;
 }
 
 }  // namespace
@@ -148,7 +125,6 @@ Result<JobId> AccountKeeper::Change(const AclUsers& changes, const ClientState& 
     if (const auto at = topology.settings.find(change.name); at != topology.settings.end())
       change.from = at->second;
     if (user != nullptr) change.to = user->Rules();
-    TRY_VOID(CheckNodesKnowRules(topology, dispatcher_.registry(), change.to));
   }
   TRY_VOID(CheckUsersFit(topology, settings));
   return cluster_->requests().Exchange(std::move(settings));
@@ -324,12 +300,7 @@ void AccountKeeper::Offer(const Topology& topology) {
     const bool is_own = name == kDefaultUser && !IsShared(name) && user->is_on &&
                         (user->AllowsEverything() || user->needs_no_password);
     if (is_own || topology.settings.contains(SettingOfUser(name))) continue;
-    const Result<void> known = CheckNodesKnowRules(topology, dispatcher_.registry(), user->Rules());
-    if (known)
-      settings.push_back({SettingOfUser(name), std::nullopt, user->Rules()});
-    else if (held_back_.insert(name).second)
-      Log(LogLevel::kWarning, "The account {} in this node's files is not shared yet, because {}",
-          name, known.error().message);
+    settings.push_back({SettingOfUser(name), std::nullopt, user->Rules()});
   }
   offered_ms_ = now;
   if (settings.empty()) return;

@@ -99,7 +99,6 @@ class AccountKeeper final : public UserControl {
   ClusterControl* cluster_ = nullptr;
   AclUsers first_users_;  // the accounts from local files, kept until WarnOfOverrides
   Rules shared_;
-  std::set<std::string> held_back_;   // local accounts that were logged as too new for some node
   ClusterId shared_by_ = kNoCluster;  // the cluster that `shared_` came from
   uint64_t shared_version_ = 0;
   bool has_joined_ = false;  // this process has seen a topology

@@ -11,7 +11,6 @@
 #include "store/base/format.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -163,8 +162,7 @@ std::optional<SettingChange> RequiredPassword::NextChange(const Topology& topolo
     user.passwords = {{hash_}};
     return ChangeOfSetting(topology, DefaultUserSetting(), user.Rules());
   }
-  if (!AllSupport(topology, Feature::kPasswordChanges) || topology.Find(self) == nullptr)
-    return std::nullopt;
+  if (topology.Find(self) == nullptr) return std::nullopt;
   const MemberPasswords members(topology, self);
   const std::string own = user.passwords.empty() ? "" : user.passwords.hashes.back();
   if (members.own() == own) return std::nullopt;

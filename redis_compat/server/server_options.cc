@@ -15,7 +15,6 @@
 #include "redis_compat/server/account_keeper.h"
 #include "redis_compat/server/server_replication.h"
 #include "store/base/log.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -116,11 +115,10 @@ Result<JobId> ServerOptions::Set(const std::vector<std::pair<std::string, std::s
   return job;
 }
 
-/// Whether this node is in a cluster whose nodes all support a cluster-wide notify-keyspace-events.
+/// Whether this node is a member of its cluster, and so can share notify-keyspace-events.
 bool ServerOptions::MayShareEvents() const {
   const Topology* const topology = parts_.cluster->topology();
-  return topology != nullptr && topology->Find(parts_.cluster->self()) != nullptr &&
-         AllSupport(*topology, Feature::kClusterSettings);
+  return topology != nullptr && topology->Find(parts_.cluster->self()) != nullptr;
 }
 
 /// Proposes the keyspace event flags to the cluster. Returns kNoJob if they cannot be shared yet,

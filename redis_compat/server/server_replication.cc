@@ -240,11 +240,10 @@ ReplicationStatus ServerReplication::status() const {
   streams.ForEach([&](const ReplicationStreams::Replica& replica) {
     // Clients discover replicas for their reads through INFO and ROLE.
     if (topology != nullptr && IsStandby(*topology, replica.member)) return;
-    status.replicas.push_back({replica.host, replica.port,
-                               replica.state == PrimaryStream::State::kRecords,
-                               replica.state == PrimaryStream::State::kWaiting, replica.ack.applied,
-                               replica.since_contact_ms / 1000, replica.version >= kTakeOverVersion,
-                               replication_->WhyTurnedAwayBy(replica.ack)});
+    status.replicas.push_back(
+        {replica.host, replica.port, replica.state == PrimaryStream::State::kRecords,
+         replica.state == PrimaryStream::State::kWaiting, replica.ack.applied,
+         replica.since_contact_ms / 1000, replication_->WhyTurnedAwayBy(replica.ack)});
   });
   if (settings().replicas_min > 0 && settings().replicas_lag_max_s > 0)
     status.good_replicas =

@@ -31,13 +31,6 @@ class CollectionType {
  public:
   /// The reply to TYPE.
   [[nodiscard]] virtual std::string_view name() const = 0;
-  /// The first snapshot format and the first node build that support the type.
-  struct Since {
-    uint32_t snapshot_format = 1;
-    uint8_t node_build = 0;
-    std::string_view plural{};  // names the type in the error about an older node
-  };
-  [[nodiscard]] virtual Since since() const = 0;
   /// Whether elements have values as well as names.
   [[nodiscard]] virtual bool has_values() const = 0;
   /// The reply to OBJECT ENCODING. `entry` may be compressed.

@@ -206,7 +206,6 @@ bool DeleteFields(CollectionEdit& edit, ElementReader names) {
 class HashType final : public NamedType {
  public:
   [[nodiscard]] std::string_view name() const override { return "hash"; }
-  [[nodiscard]] Since since() const override { return {}; }
   [[nodiscard]] bool has_values() const override { return true; }
   [[nodiscard]] std::string_view EncodingName(const Entry& entry) const override {
     if (entry.encoding() == Encoding::kTimed) return "listpackex";

@@ -22,8 +22,6 @@ namespace cloakroom {
 ///
 ///   count varint | items in the format of compact.h
 
-inline constexpr CollectionType::Since kSequencesSince{4, 5, "lists and sorted sets"};
-
 /// `count` consecutive items, starting at index `first`.
 struct ItemRange {
   size_t first = 0;

@@ -62,7 +62,6 @@ void SpliceList(const Op& op, CollectionEdit& edit) {
 class ListType final : public CollectionType {
  public:
   [[nodiscard]] std::string_view name() const override { return "list"; }
-  [[nodiscard]] Since since() const override { return kSequencesSince; }
   [[nodiscard]] bool has_values() const override { return false; }
   [[nodiscard]] std::string_view EncodingName(const Entry& /*entry*/) const override {
     return "quicklist";

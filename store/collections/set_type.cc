@@ -117,7 +117,6 @@ bool DeleteMembers(CollectionEdit& edit, ElementReader members) {
 class SetType final : public NamedType {
  public:
   [[nodiscard]] std::string_view name() const override { return "set"; }
-  [[nodiscard]] Since since() const override { return {}; }
   [[nodiscard]] bool has_values() const override { return false; }
   [[nodiscard]] std::string_view EncodingName(const Entry& entry) const override {
     return SetIsIntset(entry) ? "intset" : "hashtable";

@@ -60,7 +60,6 @@ bool RemoveScored(CollectionEdit& edit, ElementReader members) {
 class SortedSetType final : public NamedType {
  public:
   [[nodiscard]] std::string_view name() const override { return "zset"; }
-  [[nodiscard]] Since since() const override { return kSequencesSince; }
   [[nodiscard]] bool has_values() const override { return true; }
   [[nodiscard]] std::string_view EncodingName(const Entry& entry) const override {
     return entry.encoding() == Encoding::kPlain ? "listpack" : "skiplist";

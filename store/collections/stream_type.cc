@@ -163,7 +163,6 @@ size_t GroupOverheadOf(const Op& op) {
 class StreamType final : public CollectionType {
  public:
   [[nodiscard]] std::string_view name() const override { return "stream"; }
-  [[nodiscard]] Since since() const override { return {7, 11, "streams"}; }
   [[nodiscard]] bool has_values() const override { return true; }
   [[nodiscard]] std::string_view EncodingName(const Entry& /*entry*/) const override {
     return "stream";

@@ -9,6 +9,4 @@ namespace cloakroom {
 /// is therefore not an empty collection.
 extern constinit const CollectionType& kStreamType;
 
-inline constexpr CollectionType::Since kGroupsSince{8, 12, "consumer groups"};
-
 }  // namespace cloakroom

@@ -170,8 +170,6 @@ void Databases::EditCollection(const Op& op, const KeyRef& key) {
   const uint8_t dictionary = was_compressed ? entry->trailer().dictionary : 0;
   if (was_compressed) entry = table.Expand(key, entry, 0);
   if (!is_new) table.WillChange(key);
-  if (is_new) newest_type_ = std::max(newest_type_, known->type);
-  if (op.kind == OpKind::kGroupPut) used_groups_ = true;
 
   CollectionEdit edit(EditContext(time_), known->type, table, key, entry);
   const bool any_left = database.Apply(op, key, edit);
@@ -256,9 +254,6 @@ void Databases::Load(uint32_t db, const KeyRef& key, TimeMs deadline,
                      FunctionRef<Entry*(Table&, const CollectionEdit::Context&)> make) {
   Database& database = Writable(db);
   Entry* const entry = make(*database.table(), EditContext(time_));
-  newest_type_ = std::max(newest_type_, entry->type());
-  if (entry->type() == ValueType::kStream && StreamView(entry).groups().size() > 0)
-    used_groups_ = true;
   InitClock(*entry);
   database.Adopt(key, *entry);
   if (NamespaceCounts* const counts = CountsOf(db)) counts->Add(key);

@@ -64,9 +64,6 @@ class Databases {
 
   /// The time of the current or last applied record. Ops treat data expired by then as absent.
   [[nodiscard]] TimeMs time() const { return time_; }
-  /// The highest type number that a key has ever had.
-  [[nodiscard]] ValueType newest_type() const { return newest_type_; }
-  [[nodiscard]] bool used_groups() const { return used_groups_; }
   void AdvanceTo(TimeMs time) {
     // Invariant: the log's time never goes back. Expired data may already be freed.
     CHECK(time >= time_);
@@ -163,8 +160,6 @@ class Databases {
   uint64_t expired_keys_ = 0;
   uint64_t expired_fields_ = 0;
   std::string scratch_;
-  ValueType newest_type_ = ValueType::kString;
-  bool used_groups_ = false;
   NamespaceCounts users_{kUsersDb};
   NamespaceCounts friend_lists_{kFriendsDb};
   NamespaceCounts blocks_{kBlocksDb};

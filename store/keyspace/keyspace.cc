@@ -129,10 +129,6 @@ bool Keyspace::AnyFieldHasDeadline(TimeMs now) const {
   return found;
 }
 
-ValueType Keyspace::NewestType() const { return impl_->databases.newest_type(); }
-
-bool Keyspace::UsedGroups() const { return impl_->databases.used_groups(); }
-
 TimeMs Keyspace::MeanDeadline(uint32_t db) const {
   const Table* const table = impl_->TableAt(db);
   return table == nullptr ? kNoDeadline : table->MeanDeadline();

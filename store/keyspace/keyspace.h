@@ -65,10 +65,6 @@ class Keyspace {
   [[nodiscard]] size_t SizeWithFieldDeadlines(uint32_t db) const;
   /// Whether any field that is live at `now` has a deadline. O(hashes with expired fields).
   [[nodiscard]] bool AnyFieldHasDeadline(TimeMs now) const;
-  /// The highest type number that a key has had since startup. O(1).
-  [[nodiscard]] ValueType NewestType() const;
-  /// Whether a stream has had a consumer group since startup. O(1).
-  [[nodiscard]] bool UsedGroups() const;
   /// The mean deadline of the keys that have one. 0: no key has one.
   [[nodiscard]] TimeMs MeanDeadline(uint32_t db) const;
   [[nodiscard]] bool HasRows() const;

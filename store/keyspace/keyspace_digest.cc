@@ -84,7 +84,7 @@ struct DigestedHistory {
   };
 
   /// Sums the hashes of the history records that KeepNewest would keep for each user. Gap markers
-  /// are excluded, because older versions do not have them.
+  /// are excluded, because the digest must equal that of the last release.
   [[nodiscard]] Sum SumOfNewest(size_t records_max) {
     std::ranges::sort(records, std::greater(),
                       [](const Record& each) { return std::tie(each.user_hash, each.order); });

@@ -40,7 +40,7 @@ Result<const Topology*> NewestTopology(std::span<const MergeSource> sources) {
   return newest;
 }
 
-/// Builds before 4 gave a cluster's first shard the id 0, regardless of the epochs in its records.
+/// A stored topology may give its first shard the id 0, regardless of the epochs in its records.
 ShardId ShardOfSource(const MergeSource& source, const Topology* newest) {
   const ShardId by_epoch = ShardOfEpoch(source.end.epoch);
   if (newest != nullptr)

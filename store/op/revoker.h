@@ -9,7 +9,6 @@ namespace cloakroom {
 /// Who has ended a session, and the reason that they gave. Ops, snapshots and history records store
 /// both in their string `by`:
 ///   account | unless the detail is empty: a NUL byte, which no account's name has, and the detail
-/// A detail needs Feature::kRevocationReasons, because older nodes show it as part of the account.
 struct Revoker {
   static constexpr size_t kDetailBytesMax = 200;
 

@@ -12,7 +12,7 @@
 namespace cloakroom {
 
 // The history of ended sessions, and the ops that migrate and erase it. Ending a session creates
-// its history record implicitly, without an op. Requires Feature::kSessionStores.
+// its history record implicitly, without an op.
 
 inline constexpr auto kOpSessionEnded = static_cast<OpKind>(76);
 inline constexpr auto kOpSessionForget = static_cast<OpKind>(77);
@@ -64,7 +64,7 @@ struct EndedSession {
   [[nodiscard]] EndedSession AsGap() const;
 
   /// A *loss* stands for all records that a namespace has dropped to free memory. It is a gap with
-  /// an empty `ns` and with the namespace as its `user`, which older versions store but never list.
+  /// an empty `ns` and with the namespace as its `user`, which is stored but never listed.
   /// It concerns all slots.
   [[nodiscard]] bool is_loss() const { return ns.empty(); }
   /// The loss that remains when this record is dropped.

@@ -14,7 +14,7 @@ namespace {
 constexpr uint8_t kByPut = 1;
 constexpr uint8_t kHasMeta = 2;
 constexpr uint8_t kHasFields = 4;
-constexpr uint8_t kOrdersFields = 8;  // Nodes before build 9 ignore kOrdersFields.
+constexpr uint8_t kOrdersFields = 8;
 
 constexpr uint8_t kDisarms = 1;
 constexpr uint8_t kAwaitsUse = 2;
@@ -318,7 +318,7 @@ void AppendPolicy(std::string& out, const SessionPolicy& policy) {
             policy.strict_login ? 1 : 0, policy.ack_timeout_ms, static_cast<TimeMs>(policy.preset),
             static_cast<TimeMs>(policy.ack)});
   if (policy.ack == PolicyAck::kReplicas) AppendVarint(out, policy.ack_replicas);
-  // Omit the newer settings if they are unused, so that older builds can still read the policy.
+  // Omit the last settings if they are unused, because ReadPolicy rejects a trailing default.
   const bool has_unread = policy.anon_unread_ms != 0 || policy.repeat_rotation;
   const bool has_max = policy.history_max != kHistoryMaxDefault || has_unread;
   if (!policy.quota.any() && policy.history_ms == 0 && !has_max) return;

@@ -126,7 +126,6 @@ void WriteBatch::ListSplice(uint32_t db, const KeyRef& key, uint64_t index, uint
   if (elements.empty()) return ListRemove(db, key, index, removed);
   Prefix(OpKind::kListSplice, db, key, {index, removed, elements.size()});
   for (const std::string_view element : elements) AppendSized(bytes_, element);
-  RecordPut(OpKind::kListSplice);
 }
 
 void WriteBatch::ListRemove(uint32_t db, const KeyRef& key, uint64_t index, uint64_t count) {
@@ -137,7 +136,6 @@ void WriteBatch::SortedAdd(uint32_t db, const KeyRef& key,
                            std::span<const std::string_view> members_scores) {
   CHECK(members_scores.size() % 2 == 0);
   Elements(OpKind::kSortedAdd, db, key, members_scores.size() / 2, members_scores);
-  if (!members_scores.empty()) RecordPut(OpKind::kSortedAdd);
 }
 
 void WriteBatch::SortedRemove(uint32_t db, const KeyRef& key,
@@ -161,14 +159,12 @@ void WriteBatch::StreamAdd(uint32_t db, const KeyRef& key, StreamId id,
   AppendVarint(bytes_, sizes[0]);
   for (size_t first = 0; first < 2; ++first)
     for (size_t i = first; i < fields_values.size(); i += 2) AppendSized(bytes_, fields_values[i]);
-  RecordPut(OpKind::kStreamPut);
 }
 
 void WriteBatch::StreamPut(uint32_t db, const KeyRef& key,
                            std::span<const std::string_view> names_values) {
   CHECK(names_values.size() % 2 == 0);
   Elements(OpKind::kStreamPut, db, key, names_values.size() / 2, names_values);
-  if (!names_values.empty()) RecordPut(OpKind::kStreamPut);
 }
 
 void WriteBatch::StreamRemove(uint32_t db, const KeyRef& key, std::span<const StreamId> ids) {
@@ -190,7 +186,6 @@ void WriteBatch::GroupPut(uint32_t db, const KeyRef& key, std::span<const GroupE
     each.AppendValue(bytes_);
     if (each.kind == GroupElement::Kind::kGroup) beyond_ += kGroupBytes;
   }
-  RecordPut(OpKind::kGroupPut);
 }
 
 void WriteBatch::GroupRemove(uint32_t db, const KeyRef& key,
@@ -218,7 +213,6 @@ void WriteBatch::PutElements(OpKind kind, uint32_t db, const KeyRef& key,
   PutVarint(bytes_.data() + open.count_at, open.count);
   open.end = bytes_.append(elements.bytes()).size();
   if (kind == OpKind::kGroupPut) beyond_ += kGroupBytes * elements.count();
-  if (kind != OpKind::kHashSet && kind != OpKind::kSetAdd) RecordPut(kind);
 }
 
 void WriteBatch::Repeat(const Op& op, const KeyRef& key) {

@@ -134,7 +134,6 @@ class WriteBatch {
     ClearBuffer(bytes_, kKeepBytesMax);
     positions_.clear();
     beyond_ = 0;
-    newest_put_ = {};
     required_ = AckLevel::kMemory;
   }
   [[nodiscard]] const std::string& bytes() const { return bytes_; }
@@ -142,8 +141,6 @@ class WriteBatch {
   /// and strings that are reallocated. Copies and hash field timers have unknown size and count as
   /// huge.
   [[nodiscard]] size_t reach() const { return bytes_.size() + beyond_; }
-  /// The highest kind among the ops that create data which some release lacks. 0: there is none.
-  [[nodiscard]] OpKind newest_put() const { return newest_put_; }
   /// The positions of all keys in the batch, in order. kRename and kCopy have two; kFlushDb,
   /// kFlushAll, kSwapDb and kSetOrigin have none.
   [[nodiscard]] const std::vector<Position>& positions() const { return positions_; }
@@ -154,7 +151,6 @@ class WriteBatch {
   void Prefix(OpKind kind, uint32_t db, const KeyRef& key, std::initializer_list<uint64_t> numbers);
   void Elements(OpKind kind, uint32_t db, const KeyRef& key, size_t count,
                 std::span<const std::string_view> elements);
-  void RecordPut(OpKind kind) { newest_put_ = std::max(newest_put_, kind); }
   void Keyless(OpKind kind, uint32_t db);
 
   static constexpr size_t kUnknownBytes = size_t{1} << 50;
@@ -162,7 +158,6 @@ class WriteBatch {
   std::string bytes_;
   std::vector<Position> positions_;
   size_t beyond_ = 0;
-  OpKind newest_put_{};
   AckLevel required_ = AckLevel::kMemory;
 };
 

@@ -68,8 +68,7 @@ DumpScan::DumpScan(Keyspace& keys, const SnapshotHeader& header, const Options& 
     : keys_(keys),
       options_(options),
       time_(header.time_ms),
-      snapshot_(
-          std::make_unique<SnapshotEncoder>(header, keys, /*origin=*/"", options.zstd_level)) {
+      snapshot_(std::make_unique<SnapshotEncoder>(header, /*origin=*/"", options.zstd_level)) {
   std::string& head = out_.Tail();
   head = fmt::format("REDIS{:04}", kRdbVersionWritten);
   if (keys.AnyFieldHasDeadline(time_)) {

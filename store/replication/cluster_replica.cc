@@ -250,7 +250,7 @@ Result<void> ClusterReplica::CheckPrimary(const Welcome& welcome) const {
   if (epoch < followed_epoch_)
     return Fail(Code::kUnavailable, "it is in epoch {}, and epoch {} has begun", epoch,
                 followed_epoch_);
-  // Nodes of build 3 stream to replicas even if they were not elected.
+  // Following a peer that has lost records would discard them here too.
   const RecordHeader own = replication_.newest();
   if (!replication_.syncing() && own.epoch == epoch && own.sequence > welcome.newest &&
       !InjectBug(Bug::kServesUnappointed))

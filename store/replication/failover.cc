@@ -87,7 +87,7 @@ void Failover::AwaitSync() {
   streams_.ForEach([&](const ReplicationStreams::Replica& replica) {
     const PeerAddress address{replica.host, replica.port};
     const bool wanted = !request.target || *request.target == address;
-    if (!wanted || replica.version < kTakeOverVersion || !node_.CanLogIn(replica.ack)) return;
+    if (!wanted || !node_.CanLogIn(replica.ack)) return;
     anybody = true;
     const bool on_disk = !disk_counts || replica.ack.disk == 0 || replica.ack.disk >= newest;
     if (!successor && replica.present && replica.ack.applied >= newest && on_disk)

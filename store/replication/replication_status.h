@@ -39,7 +39,6 @@ struct ReplicationStatus {
     bool waits = false;  // waiting for its snapshot to start
     uint64_t applied = 0;
     int64_t since_contact_s = 0;
-    bool can_take_over = false;        // its version supports FAILOVER
     std::string_view login_refusal{};  // why authenticating there would fail; empty: it would not
   };
 

@@ -423,8 +423,8 @@ void ReplicationStreams::ForEachConnection(FunctionRef<void(const Replica& repli
     const Hello& hello = stream->protocol.hello();
     visit({stream->address, HostAt(*stream), hello.port, stream->protocol.state(),
            stream->protocol.ack(), (now_us - stream->last_contact_us) / 1000,
-           (now_us - stream->began_us) / 1000, stream->client, hello.version, stream->Present(),
-           hello.member, hello.incarnation});
+           (now_us - stream->began_us) / 1000, stream->client, stream->Present(), hello.member,
+           hello.incarnation});
   }
 }
 

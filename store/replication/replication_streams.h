@@ -56,7 +56,6 @@ class ReplicationStreams final : public StreamSource {
     int64_t since_contact_ms = 0;
     int64_t age_ms = 0;  // of the connection
     Client client;
-    uint32_t version = 0;  // of the protocol
     bool present = false;  // whether CountAt counts it
     uint64_t member = 0;   // see Hello
     uint64_t incarnation = 0;

@@ -116,9 +116,8 @@ Result<void> RestoreTarget::Apply(const RestoreRequest& request) {
     Log(LogLevel::kNotice, "A restore has started. Until it ends, clients get LOADING");
   } else if (request.operation == kClear) {
     batch.FlushAll();
-    // Flush only nonempty row databases, because an older replica does not support all of them.
     for (uint32_t db = kUsersDb; IsRowDb(db); ++db)
-      if (keys.Size(db) > 0 && !OutlivesRestore(db)) batch.FlushDb(db);
+      if (!OutlivesRestore(db)) batch.FlushDb(db);
   } else if (request.operation == kOpen) {
     Log(LogLevel::kNotice, "The restore {}", mark.is_partial() ? "was aborted" : "is complete");
   }

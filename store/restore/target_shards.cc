@@ -82,14 +82,8 @@ Result<RestoreContents> TargetShards::ContentsOf(TargetShard shard) {
   for (bool more = !shard.status.is_empty; more; more = !all.cursor.empty()) {
     const RestoreLink::Commands commands = {RestoreCommandOf(
         shard, {.operation = RestoreRequest::Operation::kContents, .body = all.cursor})};
-    const Result<std::string> reply = Retry(commands, link_.call(commands));
-    if (!reply && reply.error().message.starts_with("ERR"))
-      return Fail(
-          Code::kUnavailable,
-          "the target is not empty: it has keys, sessions, rows or blocks. Restore into a new one, "
-          "or upgrade all its nodes to 0.5.0, which names the data and keeps blocks");
-    TRY_VOID(reply);
-    TRY(RestoreContents page, DecodeRestoreContents(*reply));
+    TRY(const std::string reply, Retry(commands, link_.call(commands)));
+    TRY(RestoreContents page, DecodeRestoreContents(reply));
     all.blocks.merge(page.blocks);
     all.obstacles = std::move(page.obstacles);
     all.cursor = std::move(page.cursor);

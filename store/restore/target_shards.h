@@ -39,8 +39,7 @@ class TargetShards {
   [[nodiscard]] Result<void> Discover();
   /// Makes a shard apply `request` exactly once and durably. Fills in the request's run and step.
   [[nodiscard]] Result<void> Send(TargetShard& shard, RestoreRequest request);
-  /// What a shard holds now, with all its blocks. Before version 0.5.0, only an empty shard
-  /// answers.
+  /// What a shard holds now, with all its blocks.
   [[nodiscard]] Result<RestoreContents> ContentsOf(TargetShard shard);
   /// Sends an idempotent request to all shards at once, and ignores the replies.
   void Broadcast(RestoreRequest request);

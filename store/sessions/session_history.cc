@@ -64,7 +64,7 @@ void SessionHistory::Erase(Number number) {
 
 void SessionHistory::Add(std::string_view record, size_t records_max) {
   const EndedSession added = ViewEnded(record);
-  // Rebuild the gap marker's key, because version 0.4.0 used one key for all gaps in a slot.
+  // Rebuild the gap marker's key, because stored data may have one key for all gaps in a slot.
   if (added.is_gap())
     records_.Insert(EncodeEnded(added.AsGap()));
   else

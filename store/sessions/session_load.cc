@@ -32,7 +32,6 @@ Result<void> SessionLoader::AddNamespace(uint32_t id, std::string_view name,
   namespaces_[id] = ns.id + 1;
   if (policy != nullptr) space_.namespaces().LoadPolicy(ns, *policy);
   if (policy != nullptr && policy->history_ms != 0) space_.RecordStoreFeature();
-  if (policy != nullptr) space_.RecordPolicy(*policy);
   return {};
 }
 

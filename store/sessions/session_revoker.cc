@@ -13,7 +13,6 @@ void SessionRevoker::RevokeUser(const RecordHeader& header, const SessionMarkUse
   // The serial number advances identically on all nodes, whichever sessions each has freed.
   const uint64_t serial = sessions_.NextSerial();
   const EndCause cause = op.blocks ? EndCause::kBlocked : EndCause::kRevoked;
-  if (op.blocks) sessions_.RecordIncidentFeature();
   if (many == nullptr) {
     // The user has few sessions, so end them immediately.
     std::vector<SessionKey> keys;

@@ -132,7 +132,6 @@ void SessionSpace::Place(TimeMs time, const SessionPlaceOp& op) {
 void SessionSpace::SetPolicy(TimeMs time, const SessionPolicyOp& op) {
   const Namespace& ns = namespaces().Make(op.ns);
   const TimeMs before_ms = PolicyOf(&ns).history_ms;
-  RecordPolicy(op.policy);
   if (op.policy.history_max > PolicyOf(&ns).history_max && used_store_features()) TrimHistory(time);
   if (op.policy.history_max < PolicyOf(&ns).history_max) has_lowered_history_max_ = true;
   if (!ns.policy) history_cuts().Inherit(ns.id);

@@ -310,7 +310,6 @@ void SessionTable::AddRotated(const SessionKey& key, const RotatedToken& rotated
 void SessionTable::AddEnded(std::string_view record) {
   const EndedSession added = ViewEnded(record);
   RecordStoreFeature();
-  if (added.cause == EndCause::kBlocked) RecordIncidentFeature();
   history_->Add(record, HistoryMaxOf(added.ns));
 }
 

@@ -241,26 +241,11 @@ class SessionTable {
   void set_serial(uint64_t serial) { serial_ = serial; }
 
   /// Whether a client-chosen token, a logged-out session or a history has existed since
-  /// startup. Versions without kSessionStores cannot read these.
+  /// startup.
   [[nodiscard]] bool used_store_features() const { return used_store_features_; }
   void RecordStoreFeature() { used_store_features_ = true; }
-  /// Whether a block has ended a session, or a policy has had a `history_max`, since startup.
-  /// Versions without kIncidents cannot read these.
-  [[nodiscard]] bool used_incident_features() const { return used_incident_features_; }
-  void RecordIncidentFeature() { used_incident_features_ = true; }
   /// Whether a session since startup has had a SessionDevice that needs_remembering().
   [[nodiscard]] bool used_remembering() const { return used_remembering_; }
-  /// Whether a policy since startup has had `anon_unread_ms`.
-  [[nodiscard]] bool used_unread_limit() const { return used_unread_limit_; }
-  /// Whether a policy since startup has had `repeat_rotation`, or a session `awaits_use`.
-  [[nodiscard]] bool used_repeats() const { return used_repeats_; }
-  void RecordRepeats() { used_repeats_ = true; }
-  /// Records the settings of `policy` that older versions cannot read.
-  void RecordPolicy(const SessionPolicy& policy) {
-    if (policy.history_max != kHistoryMaxDefault) RecordIncidentFeature();
-    if (policy.anon_unread_ms != 0) used_unread_limit_ = true;
-    if (policy.repeat_rotation) RecordRepeats();
-  }
   void RecordDevice(std::string_view bytes) {
     if (!bytes.empty() && SessionDevice::Read(bytes).needs_remembering()) used_remembering_ = true;
   }
@@ -313,10 +298,7 @@ class SessionTable {
   size_t tombstones_ = 0;  // excludes rotated tokens of live sessions
   uint64_t serial_ = 0;
   bool used_store_features_ = false;
-  bool used_incident_features_ = false;
   bool used_remembering_ = false;
-  bool used_unread_limit_ = false;
-  bool used_repeats_ = false;
   const SlotSet* own_slots_ = nullptr;
   const SlotSet* held_slots_ = nullptr;
   std::vector<std::pair<SessionKey, TimeMs>> ended_rotated_;  // key, tombstone's end

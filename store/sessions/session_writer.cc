@@ -74,7 +74,6 @@ Entry* SessionWriter::Insert(const SessionKey& key, std::string_view value, Time
   const SessionView session = sessions_.View(*entry);
   quotas_.Replace(session, {}, sessions_.Counted(*entry, session));
   sessions_.namespaces().CountScattered(session, +1);
-  if (session.awaits_use) sessions_.RecordRepeats();
   sessions_.RecordDevice(DeviceBytes(session, *sessions_.NamespaceOf(session).names));
   return entry;
 }

@@ -119,7 +119,7 @@ void StoreClock::ForgetOffsets() {
 void StoreClock::OnPrimaryTime(TimeMs now, const WallOffsets& offsets) {
   OnPrimarySnapshot(now);
   const WallOffsets known = offsets_;
-  // An older build sends no clock offsets, because it uses wall-clock time directly.
+  // A primary whose wall clock has never stepped has no offsets.
   if (!offsets.empty())
     offsets_.Merge(offsets);
   else if (offsets_.newest() != 0)

@@ -8,7 +8,6 @@
 #include "store/collections/hash_value.h"
 #include "store/collections/stream_type.h"
 #include "store/collections/value_types.h"
-#include "store/keyspace/keyspace.h"
 #include "store/op/session_op.h"
 #include "store/sessions/session_space.h"
 #include "store/sessions/value/session_shape.h"
@@ -18,28 +17,11 @@ namespace {
 
 constexpr size_t kBlockBytes = 64 << 10;  // A block is closed once its items reach this size.
 
-uint32_t FormatForFeatures(const Keyspace& keys, std::string_view origin) {
-  if (keys.UsedGroups()) return kGroupsSince.snapshot_format;
-  if (keys.sessions().used_remembering() || keys.sessions().used_unread_limit() ||
-      keys.sessions().used_repeats())
-    return 8;
-  if (keys.HasBlocks() || keys.sessions().used_incident_features()) return 6;
-  if (keys.HasRows() || keys.sessions().used_store_features()) return 5;
-  if (!origin.empty()) return 3;
-  return keys.AnyFieldHasDeadline(kBeforeAllDeadlines) || keys.sessions().quotas().any() ? 2 : 1;
-}
-
-uint32_t FormatFor(const Keyspace& keys, std::string_view origin) {
-  const CollectionType* const type = FindCollectionType(keys.NewestType());
-  return std::max(FormatForFeatures(keys, origin),
-                  type == nullptr ? 1 : type->since().snapshot_format);
-}
-
 }  // namespace
 
-SnapshotEncoder::SnapshotEncoder(const SnapshotHeader& header, const Keyspace& keys,
-                                 std::string_view origin, int zstd_level)
-    : time_(header.time_ms), out_(EncodeSnapshotHeader(header, FormatFor(keys, origin))) {
+SnapshotEncoder::SnapshotEncoder(const SnapshotHeader& header, std::string_view origin,
+                                 int zstd_level)
+    : time_(header.time_ms), out_(EncodeSnapshotHeader(header)) {
   salt_ = SnapshotSalt(out_);
   if (zstd_level != 0) compressor_.emplace(zstd_level);
   if (origin.empty()) return;

@@ -18,9 +18,8 @@ class Keyspace;
 /// Encodes the output of a KeyspaceCapture as snapshot blocks.
 class SnapshotEncoder final : public CaptureSink {
  public:
-  /// A `zstd_level` of 0 disables compression. `origin` is keys.origin(), or empty to omit it.
-  SnapshotEncoder(const SnapshotHeader& header, const Keyspace& keys, std::string_view origin,
-                  int zstd_level);
+  /// A `zstd_level` of 0 disables compression. `origin` is Keyspace::origin(), or empty to omit it.
+  SnapshotEncoder(const SnapshotHeader& header, std::string_view origin, int zstd_level);
 
   /// Emits the last block of items and the end block.
   void Finish();

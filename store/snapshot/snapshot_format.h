@@ -22,11 +22,11 @@ struct SnapshotHeader {
   TimeMs clock_skew_ms = 0;   // this machine's wall clock minus the one that clients see
 };
 
-/// The newest format. A snapshot uses the oldest format that fits, so older versions can read it.
+/// The format that is written. All earlier ones are read, because each only adds to the last.
 inline constexpr uint32_t kSnapshotVersion = 8;
 inline constexpr size_t kSnapshotHeaderBytes = 96;
 
-[[nodiscard]] std::string EncodeSnapshotHeader(const SnapshotHeader& header, uint32_t format = 1);
+[[nodiscard]] std::string EncodeSnapshotHeader(const SnapshotHeader& header);
 
 /// Decodes the header at the start of `bytes`.
 ///   errors  kUnavailable  written by a newer version

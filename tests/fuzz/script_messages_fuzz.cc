@@ -7,7 +7,6 @@
 
 #include "redis_compat/cluster/script_exchange.h"
 #include "store/base/check.h"
-#include "store/cluster/topology/features.h"
 #include "tests/support/manual_clock.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -30,7 +29,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   topology.nodes.resize(2);
   for (const NodeId id : {NodeId{1}, NodeId{2}}) {
     topology.nodes[id - 1].id = id;
-    topology.nodes[id - 1].build = kNodeBuild;
   }
   node.Learn(topology, 1);
   node.Share("return 1", false);

@@ -175,7 +175,7 @@ class SessionPlayer {
       const SetSessionRequest changes{.fields = views};
       const SessionSlice slice =
           SliceOfUser(space(), space().FindNamespace("shop"), AnyUser(), {}, changes, log_.now);
-      (void)UpdateSessions(space(), slice.sessions, changes, true, log_.now, log_.batch);
+      (void)UpdateSessions(space(), slice.sessions, changes, log_.now, log_.batch);
     }
   }
   void Destroy() {

@@ -1,7 +1,6 @@
 #include "redis_compat/jobs/backup/backups.h"
 
 #include "store/base/text/matched_replies.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -62,7 +61,6 @@ size_t Backups::BufferBytes() const {
 }
 
 Result<JobId> Backups::Begin(uint64_t client, std::optional<std::string> file) {
-  TRY_VOID(CheckSupport(context_.topology(), Feature::kBackups, kBackupNeedsUpgrade));
   if (file && file->size() > kBackupPathMax)
     return Fail(Code::kInvalid, "a path has at most {} bytes", kBackupPathMax);
   Forget(client);

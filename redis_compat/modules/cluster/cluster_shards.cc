@@ -14,7 +14,6 @@
 #include "redis_compat/modules/cluster/cluster_job.h"
 #include "store/base/format.h"
 #include "store/cluster/topology/failover_timeout.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
 #include "store/cluster/topology/slot_placement.h"
 
@@ -54,14 +53,10 @@ Result<Weight> ReadWeight(std::string_view text) {
   return static_cast<Weight>(std::lround(weight * kWeightOne));
 }
 
-Result<JobId> Switch(ClusterControl& cluster, const ClusterSwitch& rule, Feature feature,
-                     Args args) {
+Result<JobId> Switch(ClusterControl& cluster, const ClusterSwitch& rule, Args args) {
   const bool is_on = absl::EqualsIgnoreCase(std::string(args[3]), std::string(rule.on));
   if (!is_on && !absl::EqualsIgnoreCase(std::string(args[3]), std::string(rule.off)))
     return Fail(Code::kInvalid, "Invalid value {}, must be {} or {}", args[3], rule.on, rule.off);
-  if (is_on)
-    TRY_VOID(CheckSupport(cluster.topology(), feature,
-                          fmt::format("CLUSTER SET {} needs", rule.keyword)));
   return cluster.requests().SetEverywhere(rule.name, is_on ? rule.on : rule.off);
 }
 
@@ -71,16 +66,12 @@ Result<JobId> SetFailoverTimeout(ClusterControl& cluster, std::string_view text)
       timeout_ms > kFailoverTimeoutMaxMs)
     return Fail(Code::kInvalid, "Invalid value {}, must be {} to {} milliseconds", text,
                 kFailoverTimeoutMinMs, kFailoverTimeoutMaxMs);
-  TRY_VOID(CheckSupport(cluster.topology(), Feature::kBusyNotices,
-                        "CLUSTER SET FAILOVER-TIMEOUT needs"));
   return cluster.requests().SetEverywhere(kFailoverTimeoutSetting, std::to_string(timeout_ms));
 }
 
 Result<JobId> SetPlacement(ClusterControl& cluster, Args args) {
   if (!args.Is(3, "RING") && !args.Is(3, "RANGES"))
     return Fail(Code::kInvalid, "Invalid value {}, must be ring or ranges", args[3]);
-  TRY_VOID(
-      CheckSupport(cluster.topology(), Feature::kRingPlacement, "CLUSTER SET PLACEMENT needs"));
   return cluster.requests().SetEverywhere(
       kPlacementSetting, (args.Is(3, "RING") ? kPlaceByRing : kPlaceByRanges).setting);
 }
@@ -129,9 +120,6 @@ Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
         return Fail(Code::kInvalid, "Invalid value {}, must be 0 to {}", args[3], setting.max);
       if (setting.max == 0 && !args.Is(3, "YES") && !args.Is(3, "NO"))
         return Fail(Code::kInvalid, "Invalid value {}, must be yes or no", args[3]);
-      if (setting.keyword == "NODES")
-        TRY_VOID(CheckSupport(ctx.server.cluster->topology(), Feature::kWarnings,
-                              "CLUSTER SET NODES needs"));
       const std::string value = setting.max > 0    ? std::to_string(number)
                                 : args.Is(3, "NO") ? "no"
                                                    : "yes";
@@ -140,11 +128,8 @@ Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
     if (args.Is(2, "PLACEMENT")) return SetPlacement(*ctx.server.cluster, args);
     if (args.Is(2, "CHECKED")) return SetChecked(*ctx.server.cluster, args[3]);
     if (args.Is(2, "FAILOVER-TIMEOUT")) return SetFailoverTimeout(*ctx.server.cluster, args[3]);
-    for (const ClusterSwitch& rule : {kRoleMaster, kMultiSplit, kEventsOwn})
-      if (args.Is(2, rule.keyword))
-        return Switch(*ctx.server.cluster, rule, Feature::kClusterSettings, args);
-    if (args.Is(2, kCloseIfUncertain.keyword))
-      return Switch(*ctx.server.cluster, kCloseIfUncertain, Feature::kUncertainClose, args);
+    for (const ClusterSwitch& rule : {kRoleMaster, kMultiSplit, kEventsOwn, kCloseIfUncertain})
+      if (args.Is(2, rule.keyword)) return Switch(*ctx.server.cluster, rule, args);
     return Fail(
         Code::kInvalid,
         "Unknown setting {}, must be REPLICAS, SHARDS, NODES, MOVES, ROLE, MULTI, EVENTS, CHECKED, "

@@ -12,7 +12,6 @@
 #include "redis_compat/dispatch/services.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/rows/shard_rows.h"
-#include "store/cluster/topology/features.h"
 #include "store/collections/set_value.h"
 
 namespace cloakroom {
@@ -65,8 +64,6 @@ Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
   }
   // The cross-slot limits apply even if one shard owns both slots, so that clients do not depend on
   // slot placement.
-  TRY_VOID(CheckSupport(topology, Feature::kRenames, "CROSSSLOT Keys of two slots need",
-                        Code::kVerbatim));
   std::optional<std::string> ops = OpsToSend(ctx, args, *source, offer.way);
   if (!ops || ops->size() + args[1].size() + args[2].size() > ValueOffer::kBytesMax)
     return Fail(Code::kVerbatim,

@@ -17,7 +17,6 @@
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "redis_compat/routing/footprint.h"
 #include "store/cluster/rows/shard_rows.h"
-#include "store/cluster/topology/features.h"
 #include "store/operations/sessions/user.h"
 #include "store/rows/folding.h"
 #include "store/rows/row_scan.h"
@@ -130,15 +129,9 @@ Result<void> UserIdOf(CommandContext& ctx, Args args, Reply& reply) {
       [&](std::string_view id, const UserRow& /*row*/, TimeMs /*at*/) { reply.Bulk(id); });
 }
 
-Result<void> CheckUserSearch(const CommandContext& ctx, std::string_view what_needs) {
-  if (ctx.server.cluster == nullptr) return {};
-  return CheckSupport(ctx.server.cluster->topology(), Feature::kUserSearch, what_needs);
-}
-
 /// USER.COUNT ns -> the number of users in this shard.
 Result<void> UserCount(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 0));
-  TRY_VOID(CheckUserSearch(ctx, "USER.COUNT needs"));
   return reply.Integer(static_cast<int64_t>(ctx.keys.OwnUsers(args[1])));
 }
 
@@ -207,8 +200,6 @@ class UserSlice {
 Result<void> UserScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 0));
   TRY(const auto& options, opt::UserScan::Parse(args));
-  if (options.matches || options.no_case || options.with_scanned)
-    TRY_VOID(CheckUserSearch(ctx, "a search for users needs"));
   std::any& progress = ctx.services.rows().ScanOf(ctx.client.id);
   const bool is_first_run = ctx.client.wait.Progress<Wait::Job>().count++ == 0;
   auto* page = std::any_cast<UserPage>(&progress);

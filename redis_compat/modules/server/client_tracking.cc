@@ -10,7 +10,6 @@
 #include "redis_compat/dispatch/services.h"
 #include "redis_compat/modules/server/client.h"
 #include "redis_compat/tracking/tracking.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -98,9 +97,6 @@ Result<void> SwitchTracking(CommandContext& ctx, Args args) {
     return {};
   }
   if (!args.Is(2, "ON")) return Fail(Code::kInvalid, "syntax error");
-  if (ctx.server.cluster != nullptr && !client.origin.is_forwarded)
-    TRY_VOID(
-        CheckSupport(ctx.server.cluster->topology(), Feature::kTracking, "CLIENT TRACKING needs"));
   TRY(TrackingMode mode,
       NextTrackingMode(client.origin.is_forwarded ? nullptr : client.tracking, std::move(request)));
   ctx.services.tracking().Start(client, std::move(mode));

@@ -73,13 +73,11 @@ Result<FailoverRequest> ParseFailover(Args args) {
 /// Returns why no replica can take over for this request, or an empty string if one can.
 std::string WhyNobodyTakesOver(const ReplicationStatus& status, const FailoverRequest& request) {
   bool is_replica = false;
-  bool is_online = false;
   std::string_view turned_away;
   for (const ReplicationStatus::Replica& replica : status.replicas) {
     if (request.target && *request.target != PeerAddress{replica.host, replica.port}) continue;
     is_replica = true;
-    is_online = is_online || replica.online;
-    if (!replica.can_take_over || (!replica.online && request.target)) continue;
+    if (!replica.online && request.target) continue;
     turned_away = replica.login_refusal;
     if (turned_away.empty()) return {};
   }
@@ -87,8 +85,7 @@ std::string WhyNobodyTakesOver(const ReplicationStatus& status, const FailoverRe
     return "FAILOVER is not possible, because this server could not log in to the new primary: " +
            std::string(turned_away);
   if (!is_replica) return "FAILOVER target HOST and PORT is not a replica.";
-  if (request.target && !is_online) return "FAILOVER target replica is not online.";
-  return "FAILOVER needs a replica whose version supports it: upgrade it first";
+  return "FAILOVER target replica is not online.";
 }
 
 /// FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms] -> OK, without waiting for the failover.

@@ -16,7 +16,6 @@
 #include "redis_compat/modules/await_job.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/cross_shard_logins.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
 #include "store/op/op_reader.h"
 #include "store/op/session_op.h"
@@ -26,26 +25,6 @@
 
 namespace cloakroom {
 namespace {
-
-/// Checks that all nodes can apply an op of a backup.
-Result<void> CheckNodesRestore(const ClusterControl& cluster, const Keyspace& keys, const Op& op) {
-  TRY_VOID(CheckNodesApply(&cluster, keys, op.kind));
-  // One release has added all of the features below.
-  static_assert(Feature::kRepeatedRotations == Feature::kUnreadSessions &&
-                Feature::kRepeatedRotations == Feature::kRemembering);
-  if (SessionPolicyOp policy; op.kind == kOpSessionPolicy && Decode(op, policy) &&
-                              (policy.policy.anon_unread_ms != 0 || policy.policy.repeat_rotation))
-    return CheckSupport(cluster.topology(), Feature::kUnreadSessions, "the backup's policy needs");
-  if (op.kind != kOpSessionPlace) return {};
-  Result<void> support =
-      CheckSupport(cluster.topology(), Feature::kRemembering, "the backup's sessions need");
-  SessionPlaceOp place;
-  PlacedParts parts;
-  if (support || !Decode(op, place, parts) ||
-      !(place.awaits_use || SessionDevice::Read(place.device()).needs_remembering()))
-    return {};
-  return support;
-}
 
 /// The accounts of the backup that differ from the target's. A restore removes no account, and
 /// never opens a target that requires a password.
@@ -135,18 +114,8 @@ Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
   if (ctx.shard.following() || ctx.shard.time_held())
     return Fail(Code::kVerbatim, "{} This server is a replica: restore into its primary",
                 cluster == nullptr ? "READONLY" : "TRYAGAIN");
-  if (cluster != nullptr)
-    TRY_VOID(CheckSupport(cluster->topology(), Feature::kBackups, "a restore needs"));
   RestoreTarget& target = ctx.services.restore();
-  if (request.operation == kContents) {
-    if (cluster != nullptr)
-      TRY_VOID(
-          CheckSupport(cluster->topology(), Feature::kRestoreKeepsBlocks, "keeping blocks needs"));
-    return reply.Bulk(Encode(target.Contents(request.body)));
-  }
-  OpReader loaded(request.operation == kLoad ? request.body : std::string_view());
-  for (Op op; cluster != nullptr && loaded.Next(op);)
-    TRY_VOID(CheckNodesRestore(*cluster, ctx.keys, op));
+  if (request.operation == kContents) return reply.Bulk(Encode(target.Contents(request.body)));
   TRY(const bool is_new, target.Admit(request));
   RestoreStatus status = target.Status(/*with_slots=*/request.operation == kStatus);
   if (is_new) {

@@ -12,7 +12,6 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/await_job.h"
 #include "store/cluster/slots/migration_pause.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -79,11 +78,8 @@ void SendOwnDump(CommandContext& ctx) {
 /// sends no REPLCONF, but understands the EOF marker.
 Result<void> SyncForClusterBackup(CommandContext& ctx, Reply& reply) {
   const ClusterControl& cluster = *ctx.server.cluster;
-  const Topology* const topology = cluster.topology();
-  if (topology != nullptr && !AllSupport(*topology, Feature::kSlotRest))
-    return Fail(Code::kUnavailable,
-                "This backup needs all nodes upgraded. Use cloakroom-cli cluster backup");
   TRY_VOID(PauseMigration(ctx));
+  const Topology* const topology = cluster.topology();
   const TopologyShard* const shard = topology->ShardWith(cluster.self());
   if (shard != nullptr && shard->primary != cluster.self())
     return Fail(Code::kUnavailable,

@@ -7,7 +7,6 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_shards.h"
-#include "store/cluster/topology/features.h"
 #include "store/op/revoker.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
@@ -35,13 +34,6 @@ std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx, const opt::OfAuthT
   return AuthTime::OfWall(*options.auth_at, ctx.wall_offset_ms, ctx.shard.largest_wall_offset_ms());
 }
 
-Result<void> CheckNodesSupport(const CommandContext& ctx, std::string_view what_needs,
-                               Feature feature) {
-  const ClusterControl* const cluster = ctx.server.cluster;
-  if (cluster == nullptr) return {};
-  return CheckSupport(cluster->topology(), feature, what_needs);
-}
-
 PresentedToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i,
                            const opt::OfToken& options) {
   const PresentedToken token = TokenAt(ctx, args, i, options);
@@ -61,16 +53,8 @@ Result<void> CheckDetail(std::string_view name, std::string_view detail) {
 }
 
 Result<std::string> RevokerOf(const CommandContext& ctx, const opt::Detail& option) {
-  Revoker revoker{ctx.client.auth.user, option.detail.value_or("")};
+  const Revoker revoker{ctx.client.auth.user, option.detail.value_or("")};
   TRY_VOID(CheckDetail("REASON", revoker.detail));
-  if (!option.detail || CheckNodesSupport(ctx, "REASON needs", Feature::kRevocationReasons))
-    return revoker.Encode();
-  // Only an older node sends the option to all shards, and an older primary rejects it. If this
-  // shard revoked anyway, the client's retry without the option would count too few sessions.
-  if (ctx.client.route.is_gathered &&
-      !PrimariesSupport(*ctx.server.cluster->topology(), Feature::kRevocationReasons))
-    return Fail(Code::kInvalid, "unknown option 'REASON': this node is not upgraded yet");
-  revoker.detail = {};
   return revoker.Encode();
 }
 

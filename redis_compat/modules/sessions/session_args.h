@@ -11,7 +11,6 @@
 #include "redis_compat/command/reply.h"
 #include "redis_compat/modules/sessions/session_options.h"
 #include "store/base/result.h"
-#include "store/cluster/topology/features.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/token.h"
 #include "store/operations/sessions/updated_fields.h"
@@ -24,19 +23,9 @@ namespace cloakroom {
 ///   precondition  the client's `rights` are set
 void ConfineToken(const CommandContext& ctx, PresentedToken& token);
 
-/// Fails unless all cluster nodes, if any, support `feature`. The error starts with `what_needs`.
-[[nodiscard]] Result<void> CheckNodesSupport(const CommandContext& ctx, std::string_view what_needs,
-                                             Feature feature = Feature::kSessionStores);
-
 /// The time that AUTHAT or AUTHAGE gives. An age counts from when the request was read.
 [[nodiscard]] std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx,
                                                  const opt::OfAuthTime& options);
-/// Fails if the command has AUTHAGE, and a node of the cluster lacks that option.
-[[nodiscard]] inline Result<void> CheckAuthAge(const CommandContext& ctx,
-                                               const opt::AuthAge& option) {
-  if (!option.auth_age_ms) return {};
-  return CheckNodesSupport(ctx, "AUTHAGE needs", Feature::kLoginAges);
-}
 
 /// The changes and the precondition that the options of SET or ROTATE specify.
 [[nodiscard]] SetSessionRequest ChangesOf(const opt::OfChange& options);
@@ -89,8 +78,7 @@ template <typename Arg>
 
 /// Checks the length of the reason for a session's end. `name` is the argument to mention.
 [[nodiscard]] Result<void> CheckDetail(std::string_view name, std::string_view detail);
-/// The encoded Revoker for the client's account and the option REASON. A revocation must work while
-/// a cluster is upgraded, so the reason is left out until all nodes know it.
+/// The encoded Revoker for the client's account and the option REASON.
 [[nodiscard]] Result<std::string> RevokerOf(const CommandContext& ctx, const opt::Detail& option);
 
 /// Checks that a revocation may create the namespace `ns`. Namespaces are never freed, so a shard

@@ -18,13 +18,6 @@
 namespace cloakroom {
 namespace {
 
-/// Validates the namespace and user arguments, and checks that all nodes support blocking users.
-Result<void> CheckBlockedUser(const CommandContext& ctx, Args args) {
-  TRY_VOID(CheckNamespace(args[1]));
-  TRY_VOID(CheckUser(args[2]));
-  return CheckNodesSupport(ctx, "blocks need", Feature::kIncidents);
-}
-
 /// Whether `old` is the same block as `block`, stored by an earlier attempt of this command.
 bool RepeatsBlock(const CommandContext& ctx, const UserBlock& old, const UserBlock& block) {
   return ctx.client.route.is_gathered && old.span_ms == block.span_ms && old.by == block.by &&
@@ -71,7 +64,8 @@ void WriteBlock(const CommandContext& ctx, std::string_view user, const UserBloc
 /// SESSION.BLOCK ns user [FOR seconds] [REASON text] -> the number of sessions ended. If the user
 /// may have sessions in other shards, every shard executes the command.
 Result<void> SessionBlock(CommandContext& ctx, Args args, Reply& reply) {
-  TRY_VOID(CheckBlockedUser(ctx, args));
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY_VOID(CheckUser(args[2]));
   TRY(const auto& options, opt::SessionBlock::Parse(args));
   if (options.reason && options.reason->size() > kBlockReasonBytesMax)
     return Fail(Code::kOutOfRange, "REASON has {} bytes, must be at most {}",
@@ -89,7 +83,8 @@ Result<void> SessionBlock(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SESSION.UNBLOCK ns user -> 1, or 0 if the user was not blocked.
 Result<void> SessionUnblock(CommandContext& ctx, Args args, Reply& reply) {
-  TRY_VOID(CheckBlockedUser(ctx, args));
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY_VOID(CheckUser(args[2]));
   if (!IsBlocked(ctx.keys, args[1], args[2], ctx.now)) return reply.Integer(0);
   BlockKey(args[1], args[2]).Delete(ctx.keys, ctx.batch);
   ctx.services.audit().ExpectSuccess({AuditEvent::kUnblock, args[1], args[2]});
@@ -101,7 +96,6 @@ Result<void> SessionUnblock(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionBlocked(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const auto& options, opt::SessionBlocked::Parse(args));
-  TRY_VOID(CheckNodesSupport(ctx, "blocks need", Feature::kIncidents));
   if (options.user) {
     if (options.cursor || options.count)
       return Fail(Code::kInvalid, "USER cannot be used with CURSOR or COUNT");

@@ -25,12 +25,6 @@ struct UpdateProgress {
 
 namespace {
 
-Result<void> CheckOwner(const CommandContext& ctx, Args args, std::string_view what_needs) {
-  TRY_VOID(CheckNamespace(args[1]));
-  TRY_VOID(CheckUser(args[2]));
-  return CheckNodesSupport(ctx, what_needs, Feature::kUpdatesByUser);
-}
-
 UpdateProgress& ProgressOfUpdate(const CommandContext& ctx) {
   std::shared_ptr<UpdateProgress>& progress = ctx.client.wait.Progress<Wait::Call>().update;
   if (progress == nullptr || progress->epoch != ctx.shard.newest().epoch) {
@@ -61,7 +55,8 @@ void OnSliceCommitted(CommandContext& ctx, Args args) {
 
 /// SESSION.READ ns user handle -> nil, or the session in the format of SESSION.GET.
 Result<void> SessionRead(CommandContext& ctx, Args args, Reply& reply) {
-  TRY_VOID(CheckOwner(ctx, args, "SESSION.READ needs"));
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY_VOID(CheckUser(args[2]));
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   const SessionSpace& space = ctx.keys.sessions();
   const Namespace* const ns = space.FindNamespace(args[1]);
@@ -79,7 +74,8 @@ Result<void> SessionRead(CommandContext& ctx, Args args, Reply& reply) {
 /// SESSION.UPDATE ns user ALL | HANDLE handle [options] -> the number of sessions updated. If the
 /// user may have sessions in other shards, every shard executes the command.
 Result<void> SessionUpdate(CommandContext& ctx, Args args, Reply& reply) {
-  TRY_VOID(CheckOwner(ctx, args, "SESSION.UPDATE needs"));
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY_VOID(CheckUser(args[2]));
   TRY(const auto& options, opt::SessionUpdate::Parse(args));
   if (!options.all && !options.handle) return Fail(Code::kInvalid, "ALL or HANDLE is required");
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
@@ -107,8 +103,7 @@ Result<void> SessionUpdate(CommandContext& ctx, Args args, Reply& reply) {
   }
   for (const FoundSession& found : slice.expired) TRY_VOID(AwaitOpenSlot(ctx, found.key));
 
-  const bool records_names = CheckNodesSupport(ctx, "", Feature::kRemembering).has_value();
-  TRY_VOID(UpdateSessions(space, slice.sessions, changes, records_names, ctx.now, ctx.batch));
+  TRY_VOID(UpdateSessions(space, slice.sessions, changes, ctx.now, ctx.batch));
   for (const FoundSession& found : slice.expired) AddCut(space, found, ctx.now, ctx.batch);
   ctx.needs_no_memory = ctx.shard.budget().limited() && !Enlarges(space, slice.sessions, changes);
   if (slice.next && !ctx.client.wait.has_effect())

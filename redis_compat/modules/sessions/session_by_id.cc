@@ -15,10 +15,8 @@
 namespace cloakroom {
 namespace {
 
-/// Returns the session id of a command whose arguments begin with `ns id`. `what_needs` is the
-/// start of the error message if a cluster node does not support the command.
-Result<PresentedToken> IdOf(const CommandContext& ctx, Args args, std::string_view what_needs) {
-  TRY_VOID(CheckNodesSupport(ctx, what_needs, Feature::kDropInStores));
+/// Returns the session id of a command whose arguments begin with `ns id`.
+Result<PresentedToken> IdOf(Args args) {
   TRY_VOID(CheckNamespace(args[1]));
   PresentedToken id(args[2]);
   id.ns = args[1];
@@ -48,7 +46,7 @@ Result<SaveRequest> SaveRequestOf(const CommandContext& ctx, const opt::SessionS
 /// until a use would extend the session, the handle, the user, with WITHVERSION the version,
 /// with WITHTTL the milliseconds left, and the fields with their values.
 Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.LOAD needs"));
+  TRY(const PresentedToken id, IdOf(args));
   TRY(const auto& options, opt::SessionLoad::Parse(args));
   const SessionSpace& space = ctx.keys.sessions();
   const PresentedToken token = TokenOfId(space, id, ctx.now);
@@ -96,9 +94,8 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SESSION.SAVE ns id [options] -> the id and the handle, or nil if a condition is not met.
 Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.SAVE needs"));
+  TRY(const PresentedToken id, IdOf(args));
   TRY(const auto& options, opt::SessionSave::Parse(args));
-  TRY_VOID(CheckAuthAge(ctx, options));
   TRY(SaveRequest request, SaveRequestOf(ctx, options));
   const SessionSpace& space = ctx.keys.sessions();
   std::optional<UpdateKeeper> keeper =

@@ -8,7 +8,6 @@
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_waits.h"
-#include "store/cluster/topology/features.h"
 #include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/user_update.h"
@@ -60,8 +59,6 @@ Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
   // A lagging replica would wrongly report a new session as ended.
   if (ctx.shard.following())
     return Fail(Code::kVerbatim, "READONLY Only a primary can answer SESSION.CHECK");
-  if (const ClusterControl* const cluster = ctx.server.cluster)
-    TRY_VOID(CheckSupport(cluster->topology(), Feature::kSessionChecks, "SESSION.CHECK needs"));
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   const SessionSpace& space = ctx.keys.sessions();
   const Namespace* const ns = space.FindNamespace(args[1]);

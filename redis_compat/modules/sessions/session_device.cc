@@ -41,8 +41,7 @@ Result<void> CheckDevice(CommandContext& ctx, const opt::OfDevice& options,
 Result<void> InspectDevice(CommandContext& ctx, const opt::OfDevice& options,
                            const OpenedSession& opened) {
   TRY_VOID(CheckDevice(ctx, options, opened.found));
-  if (options.from && ctx.executor.gate().MayWrite() &&
-      CheckNodesSupport(ctx, "FROM needs", Feature::kDevices)) {
+  if (options.from && ctx.executor.gate().MayWrite()) {
     const bool is_full = ctx.shard.budget().limited() && ctx.shard.budget().Available() == 0;
     RecordAddress(ctx.keys.sessions(), opened, *options.from, !is_full, ctx.now, ctx.batch);
   }
@@ -52,7 +51,6 @@ Result<void> InspectDevice(CommandContext& ctx, const opt::OfDevice& options,
 /// SESSION.BIND token [NS ns] -> nil, or the binding id and a challenge.
 Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionBind::Parse(args));
-  TRY_VOID(CheckNodesSupport(ctx, "SESSION.BIND needs", Feature::kDevices));
   const auto offer = OfferBinding(ctx.keys.sessions(), TokenAt(ctx, args, 1, options), ctx.now,
                                   ctx.random, ctx.batch);
   if (!offer) return Refuse(ctx, offer.error(), reply);
@@ -69,7 +67,6 @@ Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const auto& options, opt::SessionProve::Parse(args));
-  TRY_VOID(CheckNodesSupport(ctx, "SESSION.PROVE needs", Feature::kDevices));
   // A nil reply makes the browser discard its key, so wait for the current topology to be sure of
   // finding the session.
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));

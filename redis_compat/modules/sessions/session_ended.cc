@@ -82,9 +82,7 @@ Result<void> SessionExplain(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionExplain::Parse(args));
   TRY_VOID(CheckDetail("text", args[2]));
   const std::optional<std::string> bytes = FindEnded(ctx, args[1], options);
-  if (!bytes || args[2].empty() || ctx.shard.evictor().IsStuck() ||
-      !CheckNodesSupport(ctx, "SESSION.EXPLAIN needs", Feature::kRevocationReasons))
-    return reply.Integer(0);
+  if (!bytes || args[2].empty() || ctx.shard.evictor().IsStuck()) return reply.Integer(0);
   EndedSession record = ViewEnded(*bytes);
   if (record.cause != EndCause::kLogout || !record.by.empty()) return reply.Integer(0);
   const std::string by = Revoker{.account = {}, .detail = args[2]}.Encode();
@@ -103,7 +101,6 @@ Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
   TRY(const auto& options, opt::SessionEnded::Parse(args));
-  if (options.with_cut) TRY_VOID(CheckNodesSupport(ctx, "WITHCUT needs", Feature::kIncidents));
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   std::vector<std::string> records = EndedOfUser(ctx.keys.sessions(), args[1], args[2], ctx.now);
   const bool has_gap = !records.empty() && ViewEnded(records.back()).is_gap();

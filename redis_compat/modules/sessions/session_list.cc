@@ -17,7 +17,6 @@
 #include "redis_compat/modules/sessions/session_shards.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/base/inject_bug.h"
-#include "store/cluster/topology/features.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session_rules.h"
@@ -33,16 +32,6 @@ bool MemoryIsFull(const CommandContext& ctx) {
   return !ctx.client.multi.in_exec && ctx.shard.evictor().IsStuck();
 }
 
-/// Checks that all nodes of the cluster, if there is one, can read a policy with a quota.
-Result<void> CheckNodesKnowQuotas(const CommandContext& ctx) {
-  const ClusterControl* const cluster = ctx.server.cluster;
-  if (cluster == nullptr || cluster->topology() == nullptr) return {};
-  if (const TopologyNode* const old = NodeWithout(*cluster->topology(), Feature::kQuotas))
-    return Fail(Code::kUnavailable, "a node on {} has a version without quotas: upgrade it first",
-                old->host);
-  return {};
-}
-
 /// Whether this shard reports `ns` as scattered. An empty `ns` means any namespace. The replies of
 /// all shards are summed, so only the owner of slot 0 reports it.
 bool TellsScattered(const CommandContext& ctx, std::string_view ns) {
@@ -52,12 +41,10 @@ bool TellsScattered(const CommandContext& ctx, std::string_view ns) {
 }
 
 /// Returns the suffix of a SESSION.LIST cursor, which records where the user's sessions are,
-/// because a list position is meaningless in another shard. Returns "" if there is only one shard,
-/// or if a node does not support suffixes.
+/// because a list position is meaningless in another shard. Returns "" if there is only one shard.
 std::string CursorSuffix(const CommandContext& ctx, std::string_view ns, std::string_view user) {
   if (ctx.server.cluster == nullptr || ctx.keys.sessions().OwnsAll()) return {};
   const Topology& topology = *ctx.server.cluster->topology();
-  if (!AllSupport(topology, Feature::kSessionTransits)) return {};
   const TopologyShard* const owner = topology.OwnerOf(SlotOf(user));
   const bool is_scattered = owner == nullptr || IsScattered(topology.settings, ns);
   return fmt::format("@{:x}", is_scattered ? OwnersNumber(topology) : owner->id);
@@ -215,14 +202,6 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
         !ctx.client.multi.in_exec)
       return ctx.RetryAfter(1);
     if (policy.quota != old_quota) TRY_VOID(CheckMayChangeQuota(ctx));
-    if (policy.quota.any() && !old_quota.any()) TRY_VOID(CheckNodesKnowQuotas(ctx));
-    if (policy.history_ms != 0) TRY_VOID(CheckNodesSupport(ctx, "history needs"));
-    if (policy.history_max != kHistoryMaxDefault)
-      TRY_VOID(CheckNodesSupport(ctx, "history-max needs", Feature::kIncidents));
-    if (policy.anon_unread_ms != 0)
-      TRY_VOID(CheckNodesSupport(ctx, "anon-unread needs", Feature::kUnreadSessions));
-    if (policy.repeat_rotation)
-      TRY_VOID(CheckNodesSupport(ctx, "repeat-rotation needs", Feature::kRepeatedRotations));
     const bool of_log = policy.ack != PolicyAck::kServer && policy.ack != PolicyAck::kReplicas;
     if (of_log && !ctx.shard.durability().has_journal())
       return Fail(

@@ -105,7 +105,6 @@ Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
   TRY(const auto& options, opt::SessionCreate::Parse(args));
-  TRY_VOID(CheckAuthAge(ctx, options));
   OtherShards others(ctx, options);
   others.ExpectLogin(args[1], args[2]);
   const auto created = CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], args[2], options),
@@ -139,7 +138,6 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckOwnToken("token", args[2]));
   if (!args[3].empty()) TRY_VOID(CheckUser(args[3]));
   TRY(const auto& options, opt::SessionPut::Parse(args));
-  TRY_VOID(CheckAuthAge(ctx, options));
   PutCondition condition;
   condition.only_new = options.nx;
   condition.only_existing = options.xx;
@@ -163,11 +161,9 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
 /// SESSION.ROTATE token [options] -> the same fields as SESSION.CREATE.
 Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionRotate::Parse(args));
-  TRY_VOID(CheckAuthAge(ctx, options));
   RotateRequest request;
   if (options.to) {
     TRY_VOID(CheckOwnToken("TO", *options.to));
-    TRY_VOID(CheckNodesSupport(ctx, "TO needs"));
     request.to = *options.to;
   }
   request.changes = ChangesOf(options);

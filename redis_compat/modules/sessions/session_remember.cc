@@ -21,9 +21,6 @@ Result<void> SessionRemember(CommandContext& ctx, Args args, Reply& reply) {
   if (seconds < 0 || seconds > kSpanMsMax / kSecondMs)
     return Fail(Code::kOutOfRange, "{} seconds, must be 0 to {}", seconds, kSpanMsMax / kSecondMs);
   TRY(const auto& options, opt::SessionRemember::Parse(args));
-  // Only a new secret is refused, so that the existing ones can still end if an older node joins.
-  if (seconds != 0)
-    TRY_VOID(CheckNodesSupport(ctx, "SESSION.REMEMBER needs", Feature::kRemembering));
   const SessionSpace& space = ctx.keys.sessions();
   const PresentedToken token = TokenOrIdAt(ctx, args, 1, options);
   if (const FoundSession found = FindSession(space, token.key, ctx.now, token.ns); found.entry)
@@ -94,7 +91,6 @@ Result<void> SessionForget(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const auto& options, opt::SessionForget::Parse(args));
   TRY_VOID(CheckMayRun(ctx, "session.destroy", args[1]));
-  if (options.keep) TRY_VOID(CheckNodesSupport(ctx, "KEEP needs", Feature::kTimedOutDevices));
   const std::string user = UserOfDeviceId(args[2]);
   if (user.empty()) return reply.Integer(0);
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], user));

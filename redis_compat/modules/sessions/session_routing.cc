@@ -13,7 +13,6 @@
 #include "store/base/format.h"
 #include "store/base/inject_bug.h"
 #include "store/base/number.h"
-#include "store/cluster/topology/features.h"
 #include "store/op/session_policy.h"
 #include "store/operations/sessions/token.h"
 
@@ -153,8 +152,7 @@ bool ScanIsScattered(const Topology& topology, Args args) {
   };
   const bool is_scattered = SessionsAreScattered(topology, args) ||
                             (HistoryIsScattered(topology, args) && reads_history());
-  return is_scattered && AllSupport(topology, Feature::kScanByUser) &&
-         !InjectBug(Bug::kScansByToken);
+  return is_scattered && !InjectBug(Bug::kScansByToken);
 }
 
 bool ScansAllShards(Args args) {

@@ -11,7 +11,6 @@
 #include "redis_compat/routing/slot_rule.h"
 #include "redis_compat/routing/split.h"
 #include "store/base/hash.h"
-#include "store/cluster/topology/features.h"
 #include "store/op/revoker.h"
 #include "store/operations/sessions/device.h"
 
@@ -58,29 +57,15 @@ inline constexpr Routing kSessionScanRouting{.scope = Routing::Scope::kCursor,
                                              .on_transit = Routing::OnTransit::kUntilTimeout,
                                              .needs_repeat = AnyPartWasResent};
 
-/// The index of a revocation's option REASON, if it is valid and a node lacks it.
-template <typename Options>
-[[nodiscard]] size_t TooNewReason(const Topology& topology, Args args) {
-  if (AllSupport(topology, Feature::kRevocationReasons)) return 0;
-  const auto parsed = Options::Parse(args);
-  if (!parsed || !parsed->detail || parsed->detail->size() > Revoker::kDetailBytesMax) return 0;
-  // Compare addresses, because a user or another operand can have the same text.
-  for (size_t i = 1; i < args.size(); ++i)
-    if (args[i].data() == parsed->detail->data()) return i - 1;
-  return 0;
-}
-
 [[nodiscard]] std::string MergeRevokedMatches(const ShardReplies& replies);
-inline constexpr Routing kRevokeMatchRouting{
-    .scope = Routing::Scope::kCursor,
-    .locate = LocateCursorOption<opt::SessionRevokeMatch>,
-    .is_scattered = ScanIsScattered,
-    .is_never_redirected = Always,
-    .too_new_option = TooNewReason<opt::SessionRevokeMatch>,
-    .merge = MergeRevokedMatches,
-    .on_transit = Routing::OnTransit::kUntilTimeout,
-    .needs_repeat = AnyPartWasResent,
-    .sums_attempts = true};
+inline constexpr Routing kRevokeMatchRouting{.scope = Routing::Scope::kCursor,
+                                             .locate = LocateCursorOption<opt::SessionRevokeMatch>,
+                                             .is_scattered = ScanIsScattered,
+                                             .is_never_redirected = Always,
+                                             .merge = MergeRevokedMatches,
+                                             .on_transit = Routing::OnTransit::kUntilTimeout,
+                                             .needs_repeat = AnyPartWasResent,
+                                             .sums_attempts = true};
 inline constexpr Routing kBlockedRouting{.scope = Routing::Scope::kCursor,
                                          .locate = LocateCursorOption<opt::SessionBlocked>,
                                          .is_never_redirected = Always};
@@ -146,11 +131,9 @@ inline constexpr Routing kEndingRouting{.is_scattered = SessionsAreScattered,
                                         .on_transit = Routing::OnTransit::kUntilTimeout,
                                         .sums_attempts = true};
 inline constexpr Routing kRevokeRouting{.is_scattered = SessionsAreScattered,
-                                        .too_new_option = TooNewReason<opt::SessionRevoke>,
                                         .on_transit = Routing::OnTransit::kUntilTimeout,
                                         .sums_attempts = true};
 inline constexpr Routing kRevokeAllRouting{.scope = Routing::Scope::kAllShards,
-                                           .too_new_option = TooNewReason<opt::SessionRevokeAll>,
                                            .on_transit = Routing::OnTransit::kUntilTimeout,
                                            .sums_attempts = true};
 

@@ -142,10 +142,6 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const auto& options, opt::SessionScan::Parse(args));
   TRY(const SessionMatch match, MatchOf(ctx, options));
-  if (!match.empty()) TRY_VOID(CheckNodesSupport(ctx, "a search needs", Feature::kIncidents));
-  if (options.since || options.label || options.ended || options.logins)
-    TRY_VOID(
-        CheckNodesSupport(ctx, "SINCE, LABEL, ENDED and LOGINS need", Feature::kOperatorScans));
   if (options.ended) return ScanEnded(ctx, args[1], options, match, reply);
   const ScanScope scope = ScopeOf(ctx, options.all);
   TRY(ScanPage page, ReadPage(ctx, args[1], options, match, scope));
@@ -173,8 +169,6 @@ Result<void> SessionRevokeMatch(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(
         Code::kInvalid,
         "IP, BEFORE, SINCE, AGENT or META is required. To end all sessions, use SESSION.REVOKEALL");
-  TRY_VOID(CheckNodesSupport(ctx, "SESSION.REVOKEMATCH needs", Feature::kIncidents));
-  if (options.since) TRY_VOID(CheckNodesSupport(ctx, "SINCE needs", Feature::kOperatorScans));
   TRY(const std::string by, RevokerOf(ctx, options));
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], ""));
   if (!is_complete) return ReplyEnded(0, false, reply);

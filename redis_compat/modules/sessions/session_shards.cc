@@ -18,7 +18,6 @@
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/scattered_namespaces.h"
-#include "store/cluster/topology/features.h"
 #include "store/operations/sessions/repeated_rotation.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/rows/user_block.h"
@@ -57,13 +56,10 @@ Result<void> AwaitReplicas(CommandContext& ctx, const CrossShardLogins& logins, 
   return ctx.RetryAfter(std::clamp<TimeMs>(waited_ms, 1, 20));
 }
 
-/// Returns the actor to send to other shards for their audit logs. It is empty if auditing is off,
-/// or if a node is too old to parse it.
+/// Returns the actor to send to other shards for their audit logs. It is empty if auditing is off.
 Actor ActorOf(const CommandContext& ctx) {
   const AuditLog& audit = ctx.services.audit();
-  const bool is_wanted =
-      audit.is_open() && AllSupport(*ctx.server.cluster->topology(), Feature::kIncidents);
-  return is_wanted ? audit.actor() : Actor();
+  return audit.is_open() ? audit.actor() : Actor();
 }
 
 bool IsLive(const SessionSpace::Found& found) {
@@ -74,9 +70,7 @@ bool IsLive(const SessionSpace::Found& found) {
 
 void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns) {
   const ClusterControl* const cluster = ctx.server.cluster;
-  if (cluster == nullptr || ctx.client.multi.is_open || ctx.keys.sessions().OwnsAll() ||
-      !AllSupport(*cluster->topology(), Feature::kSessionTransits))
-    return;
+  if (cluster == nullptr || ctx.client.multi.is_open || ctx.keys.sessions().OwnsAll()) return;
   const TimeMs until_ms = ctx.shard.steady() + ScatteredNamespaces::kSpreadUs / 1000;
   HoldReply(ctx,
             [cluster, &shard = ctx.shard, until_ms,
@@ -222,8 +216,7 @@ void OtherShards::Evict(const SessionKey& key, WriteEvicted write) {
   auto& evictions = ctx_.client.wait.Progress<Wait::Call>().evictions;
   if (evictions == nullptr) {  // StartRemoteLogin() may have scheduled the evictions already
     const RowKey row = PendingEviction::KeyOfLocalLogin(key);
-    if (const auto pending = checks_->PendingEvictionOf(ctx_.client.id))
-      pending->Put(ctx_.keys, row, ctx_.batch);
+    checks_->PendingEvictionOf(ctx_.client.id).Put(ctx_.keys, row, ctx_.batch);
     evictions = checks_->EvictAfter(
         ctx_.client.id, row,
         [&shard = ctx_.shard, key,
@@ -291,8 +284,6 @@ Result<void> OtherShards::StartRemoteLogin(const PresentedToken& token,
   WriteBatch merge;
   if (!changes.deleted.empty() || !changes.meta.empty() || !changes.fields.empty())
     Add(merge, SessionMergeOp{found.key, 0, changes.deleted, changes.meta, changes.fields});
-  if (!merge.empty() || changes.idle_ms || changes.abs_ms)
-    TRY_VOID(CheckNodesSupport(ctx_, "a login that changes the session needs"));
   const std::string_view user = request.user.value_or(found.view.user);
   is_remote_ = !request.to || request.to->key.slot() == SlotOf(user);
   // Validate the rotation before the session limit, so that errors have the same priority as within
@@ -453,8 +444,6 @@ Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns
     // A token stays separated from its session even when the cluster has shrunk to one shard.
     const auto rotated = sessions.RotatedTokenAt(KeyOfToken(*options_.except), ctx_.now);
     if (!rotated || ctx_.now >= rotated->grace_until) return std::nullopt;
-  } else if (!AllSupport(*cluster_->topology(), Feature::kSessionTransits)) {
-    return std::nullopt;
   }
   const auto follow = [&](const SessionKey& key) {
     return sessions.Owns(key.slot()) ? SuccessorSession(sessions, key, ctx_.now).value_or(key)

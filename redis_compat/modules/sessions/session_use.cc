@@ -192,7 +192,6 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
   // A request that has read the session presented its token while that was still valid.
   of_token.no_reuse = options.seen_version.has_value();
   const PresentedToken token = TokenAt(ctx, args, 1, of_token);
-  if (options.logout) TRY_VOID(CheckNodesSupport(ctx, "LOGOUT needs"));
   SetSessionRequest changes = ChangesOf(options);
   std::optional<UpdateKeeper> keeper = KeeperOf(ctx, token, options);
   if (keeper) keeper->Restrict(changes);

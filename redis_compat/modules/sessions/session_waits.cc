@@ -89,8 +89,7 @@ Result<bool> AwaitDepartures(CommandContext& ctx, StringSpan tokens) {
 }
 
 bool AsksToConfirm(CommandContext& ctx, std::string_view ns, std::string_view user, Reply& reply) {
-  if (!AsksToConfirm(ctx.client, ctx.shard, ctx.server.cluster, ns, user, reply.out()))
-    return false;
+  if (!AsksToConfirm(ctx.client, ctx.shard, ns, user, reply.out())) return false;
   ctx.client.options.close_after_reply = true;
   return true;
 }

@@ -208,21 +208,18 @@ bool ClusterMember::ChangeMembers(Topology& next) {
   const bool is_member = next.Find(self.id) != nullptr;
   if (is_member) self.standby = next.Find(self.id)->standby;
   self.delayed = self.delayed || self.standby;
-  self.reads = self.reads && !self.standby && AllSupport(next, Feature::kReadLeases);
+  self.reads = self.reads && !self.standby;
   // A node grants no lease just after its start, so joining earlier could cost the primary its
   // lease.
   const bool may_vote = env_.clock.BootUs() - started_us_ >= LeaseVoter::kGrantMs * 1000;
-  const bool joins = !is_member && !was_member_ && joins_ && may_vote &&
-                     (!self.standby || AllSupport(next, Feature::kStandbys));
+  const bool joins = !is_member && !was_member_ && joins_ && may_vote;
   if (is_member) self.leaves = next.Find(self.id)->leaves;
   const bool entered = (is_member || joins) && EnterNode(next, self);
   const auto since_contact_ms = [this](NodeId id) { return AbsentMs(id); };
   plan_.expects_more = attendance_.expects_more();
   plan_.is_growing = attendance_.is_growing();
-  if (next.Find(self.id) == nullptr || !DecidesForAll(next, self.id, since_contact_ms)) {
-    const bool places = led_epoch_ != 0 && !AllSupport(next, Feature::kPlacement);
-    return (places && PlaceFreeNode(next, since_contact_ms, plan_)) || entered;
-  }
+  if (next.Find(self.id) == nullptr || !DecidesForAll(next, self.id, since_contact_ms))
+    return entered;
   const int64_t now_us = env_.clock.BootUs();
   std::erase_if(plan_.draining_until_us,
                 [now_us](const auto& each) { return each.second < now_us; });

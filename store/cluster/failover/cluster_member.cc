@@ -57,6 +57,7 @@ Result<void> ClusterMember::StartRegister() {
            .received = [this](const PeerAddress& from,
                               const NodeMessage& message) { OnMessage(from, message); },
            .disk_hung_ms = [this] { return events_.disk_hung_ms(node()); },
+           .check_sender = events_.check_sender,
            .failed = events_.failed}));
   lease_ = std::make_unique<Lease>(
       env_.clock, env_.scheduler, run(),

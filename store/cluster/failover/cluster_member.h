@@ -78,6 +78,9 @@ class ClusterMember {
     };
     /// How long the disk of `node` has been hung, or 0.
     std::function<TimeMs(NodeId node)> disk_hung_ms = [](NodeId /*node*/) { return 0; };
+    /// See TopologyRegister::Events.
+    std::function<Result<void>(NodeId from, const Topology& sent)> check_sender =
+        [](NodeId /*from*/, const Topology& /*sent*/) { return Result<void>(); };
     /// Whether another process may have this node's id. If so, this one proposes no changes.
     std::function<bool()> may_be_second = [] { return false; };
     /// The disk has failed to sync. The process must stop at once.

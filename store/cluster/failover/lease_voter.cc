@@ -50,11 +50,10 @@ ShardMessage LeaseVoter::Answer(const ShardMessage& request, const Topology& rec
     // Lease grants never overlap, even if this voter has forgotten one in a restart.
     DCHECK(asked.epoch >= grant.epoch && (grant.run == request.run || now_us >= grant.until_us));
     DCHECK(grant.epoch > 0 || request.run == 0 || now_us >= started_us_ + kGrantMs * 1000);
-    const TimeMs span_ms = std::clamp(asked.span_ms, kGrantMs, kLongGrantMs);
     grant.run = request.run;
     grant.epoch = asked.epoch;
-    grant.until_us = now_us + span_ms * 1000;
-    grant.quiet_since_us = grant.until_us - kGrantMs * 1000;
+    grant.until_us = now_us + kGrantMs * 1000;
+    grant.quiet_since_us = now_us;
     entry.yes = true;
   }
   return answer;

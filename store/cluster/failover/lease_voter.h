@@ -15,10 +15,8 @@ namespace cloakroom {
 /// kGrantMs. PROTOCOL.md has the rules and their reasons.
 class LeaseVoter {
  public:
-  /// How long an ordinary grant lasts. A primary assumes less: see Lease::kHoldMs.
+  /// How long a grant lasts. A primary assumes less: see Lease::kHoldMs.
   static constexpr TimeMs kGrantMs = 400;
-  /// The longest grant. Long grants replace busy notices if either side is older than build 8.
-  static constexpr TimeMs kLongGrantMs = 10'000;
 
   explicit LeaseVoter(Clock& clock) : clock_(clock), started_us_(clock.BootUs()) {}
 

@@ -8,7 +8,6 @@
 #include "store/base/log.h"
 #include "store/cluster/failover/placement.h"
 #include "store/cluster/failover/shard_plan.h"
-#include "store/cluster/topology/slot_placement.h"
 
 namespace cloakroom {
 namespace {
@@ -66,7 +65,7 @@ bool EnterNode(Topology& next, const TopologyNode& self) {
   updated.later = place->later;
   updated.shard = place->shard;
   if (*place == updated) return false;
-  KeepRingAfterUpgrade(next, std::exchange(*place, updated));
+  *place = std::move(updated);
   return true;
 }
 

@@ -25,8 +25,7 @@ struct NodeMemory {
 /// Collects the memory usage of all primaries, and reports this node's usage on request.
 class MemoryScan {
  public:
-  /// How long to wait for answers, which outlasts a failover or a short stall. Builds before 4 do
-  /// not answer.
+  /// How long to wait for answers, which outlasts a failover or a short stall.
   static constexpr TimeMs kPatienceMs = 5000;
 
   struct Events {

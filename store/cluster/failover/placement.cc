@@ -14,7 +14,6 @@
 #include "store/base/log.h"
 #include "store/cluster/failover/membership.h"
 #include "store/cluster/failover/shard_plan.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -85,8 +84,7 @@ class Placer {
         since_contact_ms_(since_contact_ms),
         options_(options),
         rules_(ShardRules::Of(next)),
-        is_modern_(!options.only_free && AllSupport(next, Feature::kPlacement)),
-        repairs_(is_modern_ && MayMoveSlots(next)) {
+        repairs_(MayMoveSlots(next)) {
     Gather();
   }
 
@@ -108,7 +106,7 @@ class Placer {
     if (!move && options_.further_replicas) move = BestMove(chosen, kParts);
     DCHECK(!move || IsAllowed(*move));
     if (move) return Make(*move);
-    if (PlaceDelayed() || (is_modern_ && MakeSpare())) return Placing::kMoved;
+    if (PlaceDelayed() || MakeSpare()) return Placing::kMoved;
     rotation += count;
     return Placing::kRests;
   }
@@ -163,7 +161,6 @@ class Placer {
     if (has != nullptr)
       member.role = replica->in_sync ? Member::Role::kInSync : Member::Role::kBehind;
     member.may_move = member.is_alive && (group == nullptr || group->is_served);
-    if (options_.only_free && (has != nullptr || node.shard != kNoShard)) member.may_move = false;
     if (has != nullptr && has->primary == node.id) {
       member.role = Member::Role::kPrimary;
       const std::vector<NodeId> successors = SuccessorsOf(next_, *has);
@@ -324,7 +321,6 @@ class Placer {
     const Group* const from = member.group;
     if (!Serves(*member.node) || !member.is_alive || from == move.to || !move.to->is_served)
       return false;
-    if (options_.only_free && member.role != Member::Role::kFree) return false;
     return from == nullptr || CanSpare(*from) ||
            (move.to->shard != nullptr && from->cost[kZonePairs] > 0 &&
             std::ranges::all_of(groups_, &Group::is_whole));
@@ -392,8 +388,7 @@ class Placer {
   const SinceContact since_contact_ms_;
   const PlacementOptions options_;
   const ShardRules rules_;
-  const bool is_modern_;  // whether all nodes support kSpare
-  const bool repairs_;    // whether nodes may change shards merely to spread replicas
+  const bool repairs_;  // whether nodes may change shards merely to spread replicas
   std::vector<Group> groups_;
   std::vector<Member> members_;
   std::vector<Member*> spares_;  // movable members of shards that can spare a node

@@ -31,8 +31,6 @@ struct PlacementOptions {
   ShardId coming = kNoShard;
   /// Whether shards take extra replicas. False while a new shard is expected to need those nodes.
   bool further_replicas = true;
-  /// Places only nodes without a shard. Used by a node for which DecidesForAll is false.
-  bool only_free = false;
 };
 
 enum class Placing : uint8_t {

@@ -7,7 +7,6 @@
 #include "store/base/format.h"
 #include "store/cluster/failover/placement.h"
 #include "store/cluster/failover/shard_plan.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -41,8 +40,6 @@ class Review {
       if (Serves(node)) ++domain.nodes;
       if (HasNode(topology.voters, node.id)) ++domain.votes;
     }
-    if (!AllSupport(topology, Feature::kPlacement))
-      hindrance_ = "To fix this, upgrade all nodes to this version, and forget the older ones";
   }
 
   void Warn(PlacementWarnings& warnings) {
@@ -69,17 +66,13 @@ class Review {
 
   void WarnOfVotes(std::vector<std::string>& warnings) const {
     const size_t voters = topology_.voters.size();
-    const bool can_spread = domains_.size() >= kApartMin;
-    if (voters == 1 || (can_spread && hindrance_.empty())) return;
+    if (voters == 1 || domains_.size() >= kApartMin) return;
     for (const auto& [key, domain] : domains_) {
       if (2 * domain.votes <= voters || domain.name.empty()) continue;
       std::string& text = warnings.emplace_back();
       AppendFormat(text, "The {} {} has {} of {} votes, so the cluster stops if it fails. ", kind_,
                    domain.name, domain.votes, voters);
-      if (can_spread)
-        text += hindrance_;
-      else
-        AppendFormat(text, "Add a node or a witness {} a third {}", of_zones_ ? "in" : "on", kind_);
+      AppendFormat(text, "Add a node or a witness {} a third {}", of_zones_ ? "in" : "on", kind_);
     }
   }
 
@@ -100,9 +93,7 @@ class Review {
     size_t usable = 0;  // the number of nodes usable at one replica per shard and domain
     for (const auto& [key, domain] : domains_) usable += std::min(domain.nodes, shards);
     const bool can_spread = usable >= shards * apart;
-    if (hindrance_.empty() && !MayMoveSlots(topology_))
-      hindrance_ = "Run `cluster rebalance` to fix this";
-    if (can_spread && hindrance_.empty()) return;
+    if (can_spread && MayMoveSlots(topology_)) return;
     for (const auto& [key, domain] : domains_) {
       if (domain.crowded.empty() || domain.name.empty()) continue;
       std::string& text = warnings.emplace_back();
@@ -113,7 +104,7 @@ class Review {
       if (domain.crowded.size() > kShardsNamedMax) text += " and others";
       text += ", which would be lost together. ";
       if (can_spread)
-        text += hindrance_;
+        text += "Run `cluster rebalance` to fix this";
       else
         AppendFormat(text, "Add nodes {} another {}", of_zones_ ? "in" : "on", kind_);
     }
@@ -125,7 +116,6 @@ class Review {
   const std::string_view kind_;
   const size_t replicas_;
   Domains domains_;
-  std::string_view hindrance_;  // why the cluster does not fix the placement by itself
 };
 
 /// Warns if drained or dedicated shards hold a majority of the voters. Operators drain a shard to
@@ -145,7 +135,7 @@ void WarnOfDrained(const Topology& topology, SinceContact since_contact_ms, bool
   const bool all_vote = std::ranges::none_of(topology.voters, [&](NodeId voter) {
     return IsUnreachable(since_contact_ms(voter)) && !IsLost(since_contact_ms(voter));
   });
-  if (can_move && all_vote && AllSupport(topology, Feature::kPlacement)) return;
+  if (can_move && all_vote) return;
   warnings.push_back(fmt::format(
       "The nodes of {} shards have a majority of the votes, so the cluster stops if they all do. "
       "Keep them running until other nodes, or a witness, have taken the votes",

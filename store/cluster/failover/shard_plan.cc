@@ -13,7 +13,6 @@
 #include "store/base/number.h"
 #include "store/cluster/failover/membership.h"
 #include "store/cluster/failover/placement.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
 
 namespace cloakroom {
@@ -32,9 +31,6 @@ size_t NumberIn(const Topology& topology, std::string_view name, size_t otherwis
   return static_cast<size_t>(number);
 }
 
-/// Whether any node is too old to read a topology with several shards.
-bool HasOldNode(const Topology& topology) { return !AllSupport(topology, Feature::kShards); }
-
 size_t Staying(const Topology& topology) {
   return static_cast<size_t>(std::ranges::count(topology.shards, false, &TopologyShard::leaves));
 }
@@ -43,7 +39,7 @@ size_t Staying(const Topology& topology) {
 bool HasNodesForAnother(const Topology& topology, SinceContact since_contact_ms) {
   const ShardRules rules = ShardRules::Of(topology);
   const size_t shards = Staying(topology);
-  if (HasOldNode(topology) || (rules.shards_max != 0 && shards >= rules.shards_max)) return false;
+  if (rules.shards_max != 0 && shards >= rules.shards_max) return false;
   const auto nodes = std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
     return Serves(node) && IsAlive(since_contact_ms(node.id));
   });
@@ -115,7 +111,7 @@ bool GiveUpEmpty(Topology& next, SinceContact since_contact_ms) {
 /// of the outgoing one. In that case the empty shards are removed instead.
 bool Reprieve(Topology& next, SinceContact since_contact_ms) {
   if (Staying(next) == next.shards.size()) return false;
-  if (AllSupport(next, Feature::kPlacement) && MayAddShard(next, since_contact_ms))
+  if (MayAddShard(next, since_contact_ms))
     for (TopologyShard& shard : next.shards)
       if (shard.primary != kNoNode && std::exchange(shard.leaves, false)) return true;
   const size_t replicas = ShardRules::Of(next).replication_factor();
@@ -294,12 +290,6 @@ bool PlanShards(Topology& next, SinceContact since_contact_ms, PlanState& state)
     if (coming == kNoShard) break;
   }
   return true;
-}
-
-bool PlaceFreeNode(Topology& next, SinceContact since_contact_ms, PlanState& state) {
-  const PlacementOptions options{
-      .further_replicas = WantsFurtherReplicas(next, since_contact_ms, state), .only_free = true};
-  return PlaceNodes(next, since_contact_ms, options, state.rotation) == Placing::kMoved;
 }
 
 }  // namespace cloakroom

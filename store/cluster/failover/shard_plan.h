@@ -66,7 +66,4 @@ struct PlanState {
 /// are being added, it takes many such steps at once. Precondition: DecidesForAll.
 [[nodiscard]] bool PlanShards(Topology& next, SinceContact since_contact_ms, PlanState& state);
 
-/// Assigns a free node to a shard. Voters before build 4 leave this to the primaries.
-[[nodiscard]] bool PlaceFreeNode(Topology& next, SinceContact since_contact_ms, PlanState& state);
-
 }  // namespace cloakroom

@@ -9,7 +9,6 @@
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/failover/placement.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -54,15 +53,12 @@ bool IsDrained(const TopologyShard& shard) {
 class VoterChoice {
  public:
   VoterChoice(const Topology& topology, NodeId self, SinceContact since_contact_ms)
-      : self_(self),
-        wanted_(topology.shards.size() > 1 ? kVotersOfMany : kVotersWanted),
-        spreads_(AllSupport(topology, Feature::kPlacement)) {
+      : self_(self), wanted_(topology.shards.size() > 1 ? kVotersOfMany : kVotersWanted) {
     for (const TopologyNode& node : topology.nodes) {
       const Place place = PlaceOf(node);
       all_.push_back({&node, since_contact_ms(node.id), {place.zone, place.machine, node.id}});
     }
-    const auto first = std::ranges::find_if(
-        topology.shards, [this](const auto& shard) { return !spreads_ || !IsDrained(shard); });
+    const auto first = std::ranges::find_if_not(topology.shards, IsDrained);
     if (first != topology.shards.end()) leader_ = first->primary;
     for (const TopologyShard& shard : topology.shards) {
       // With only one shard, losing that shard stops the cluster wherever the voters are.
@@ -118,7 +114,6 @@ class VoterChoice {
       if (seat.node->leaves) ++flaws[kOutgoing];
       if (!IsAlive(seat.since_contact_ms))
         ++flaws[IsLost(seat.since_contact_ms) ? kLost : kNoContact];
-      if (!spreads_) continue;
       if (seat.is_drained) ++flaws[kDrained];
       for (size_t tie = 0; tie < kTies; ++tie) {
         size_t others = 0;
@@ -181,7 +176,6 @@ class VoterChoice {
 
   const NodeId self_;
   const size_t wanted_;
-  const bool spreads_;
   NodeId leader_ = kNoNode;  // the primary of the first shard that is not drained
   std::vector<Seat> all_;
   Seats voters_;

@@ -57,7 +57,7 @@ Result<std::shared_ptr<NodeProcess>> DuplicateNodeGuard::Admit(NodeId node, uint
   if (process != nullptr && !admits_all) {
     if (own_address != address || own_address == process->address)
       return tl::unexpected(Refuse(node, run, address, process->last_contact_us));
-    process->is_displaced = true;
+    process->dismissal = "another process has the id of its node";
   } else if (own_address && own_address != address && !is_called &&
              now_us - started_us_ < kStartUs) {
     return Fail(Code::kUnavailable,

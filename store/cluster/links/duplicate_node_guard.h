@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -19,7 +20,7 @@ struct NodeProcess {
   uint64_t run = 0;
   PeerAddress address{};
   int64_t last_contact_us = 0;  // the last contact, by the monotonic clock
-  bool is_displaced = false;    // another process with its id has replaced it
+  std::string dismissal{};      // why its connections must end; empty: they may stay
 };
 
 /// Admits one process per node id. Duplicates arise when a data directory is copied, and admitting

@@ -52,6 +52,7 @@ std::string EncodeLinkHello(const LinkHello& hello) {
   AppendInt(out, hello.address.port);
   AppendSized(out, hello.address.host);
   AppendInt(out, hello.cluster);
+  AppendInt(out, hello.build);
   return FinishGreeting(std::move(out));
 }
 
@@ -60,6 +61,7 @@ std::string EncodeLinkAnswer(const LinkAnswer& answer) {
   AppendInt(out, answer.node);
   AppendInt(out, answer.run);
   AppendSized(out, std::string_view(answer.refusal).substr(0, kRefusalBytesMax));
+  AppendInt(out, answer.build);
   return FinishGreeting(std::move(out));
 }
 
@@ -85,6 +87,7 @@ Result<LinkHello> DecodeLinkHello(std::string_view bytes) {
   hello.address.port = in.Int<uint16_t>();
   hello.address.host = in.Sized();
   hello.cluster = in.Int<uint64_t>();
+  hello.build = in.left() > 0 ? in.Int<uint32_t>() : 0;
   const std::string& host = hello.address.host;
   if (!in.ok() || (!host.empty() && !HostNameFault(host).empty()))
     return Fail(Code::kDamaged, kMalformed);
@@ -99,6 +102,7 @@ Result<LinkAnswer> DecodeLinkAnswer(std::string_view bytes) {
   answer.node = in.Int<NodeId>();
   answer.run = in.Int<uint64_t>();
   answer.refusal = in.Sized();
+  answer.build = in.left() > 0 ? in.Int<uint32_t>() : 0;
   if (!in.ok() || answer.refusal.size() > kRefusalBytesMax) return Fail(Code::kDamaged, kMalformed);
   for (char& each : answer.refusal)  // sanitize the refusal, because it will be logged
     if (static_cast<unsigned char>(each) < ' ' || each == 0x7F) each = '?';

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "store/base/result.h"
+#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/topology.h"
 #include "store/env/network.h"
 
@@ -31,10 +32,11 @@ struct LinkHello {
   uint8_t oldest = kLinkProtocolOldest;  // the oldest version that the sender supports
   LinkUse use{};                         // may be one that this build does not know
   NodeId node = kNoNode;
-  uint64_t run = 0;           // the random id of the sender's process
-  NodeId expected = kNoNode;  // the node that the sender wants to reach; kNoNode: any
-  PeerAddress address{};      // the sender's advertised address; no host: its source address
-  uint64_t cluster = 0;       // the sender's; 0: none yet
+  uint64_t run = 0;             // the random id of the sender's process
+  NodeId expected = kNoNode;    // the node that the sender wants to reach; kNoNode: any
+  PeerAddress address{};        // the sender's advertised address; no host: its source address
+  uint64_t cluster = 0;         // the sender's; 0: none yet
+  uint32_t build = kNodeBuild;  // 0: the sender names none
   friend bool operator==(const LinkHello&, const LinkHello&) = default;
 };
 
@@ -44,7 +46,8 @@ struct LinkAnswer {
   uint8_t oldest = kLinkProtocolOldest;  // as in LinkHello
   NodeId node = kNoNode;
   uint64_t run = 0;
-  std::string refusal{};  // a human-readable reason; empty: the connection is accepted
+  std::string refusal{};        // a human-readable reason; empty: the connection is accepted
+  uint32_t build = kNodeBuild;  // as in LinkHello
   friend bool operator==(const LinkAnswer&, const LinkAnswer&) = default;
 };
 

@@ -111,17 +111,17 @@ void LinkHandshake::Receive() {
   Succeed(answer->node);
 }
 
-Result<void> LinkHandshake::CheckPeer(NodeId node, uint64_t run) {
+Result<void> LinkHandshake::CheckPeer(NodeId node, uint64_t run, uint32_t build) {
   if (node == kNoNode) return Fail(Code::kDamaged, "the peer has no node id");
   if (node == self_.node && run == self_.run)
     return Fail(Code::kInvalid, "the address is that of this node itself");
   TRY(process_, self_.namesakes->Admit(node, run, target_.address, side_ == TlsSide::kClient));
-  return {};
+  return self_.builds == nullptr ? Result<void>() : self_.builds->Admit(node, build, process_);
 }
 
 Result<void> LinkHandshake::CheckHello(const LinkHello& hello) {
   TRY_VOID(CheckLinkVersions(hello.version, hello.oldest));
-  TRY_VOID(CheckPeer(hello.node, hello.run));
+  TRY_VOID(CheckPeer(hello.node, hello.run, hello.build));
   if (hello.use < LinkUse::kMessages || hello.use > LinkUse::kNotices)
     return Fail(Code::kUnavailable, "this build does not know connections of kind {}",
                 static_cast<int>(hello.use));
@@ -139,7 +139,7 @@ Result<void> LinkHandshake::CheckHello(const LinkHello& hello) {
 }
 
 Result<void> LinkHandshake::CheckAnswer(const LinkAnswer& answer) {
-  TRY_VOID(CheckPeer(answer.node, answer.run));
+  TRY_VOID(CheckPeer(answer.node, answer.run, answer.build));
   self_.namesakes->RecordRefusal(answer.refusal);
   if (!answer.refusal.empty())
     return Fail(Code::kUnavailable, "node {:016x} refuses: {}", answer.node, answer.refusal);

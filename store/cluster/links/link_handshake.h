@@ -10,6 +10,7 @@
 
 #include "store/base/result.h"
 #include "store/base/time.h"
+#include "store/cluster/links/build_guard.h"
 #include "store/cluster/links/duplicate_node_guard.h"
 #include "store/cluster/links/link_greeting.h"
 #include "store/env/network.h"
@@ -27,6 +28,7 @@ struct LinkIdentity {
   PeerAddress address{};
   std::optional<TlsContext> tls{};  // no value: plain TCP, within this machine only
   std::shared_ptr<DuplicateNodeGuard> namesakes{};
+  std::shared_ptr<BuildGuard> builds{};  // nullptr: any build is admitted
 };
 
 /// A connection that has completed its handshake.
@@ -80,7 +82,7 @@ class LinkHandshake final : private StreamEvents {
   void Begin(StreamPtr plain);
   void SendHello();
   void Receive();
-  [[nodiscard]] Result<void> CheckPeer(NodeId node, uint64_t run);
+  [[nodiscard]] Result<void> CheckPeer(NodeId node, uint64_t run, uint32_t build);
   [[nodiscard]] Result<void> CheckHello(const LinkHello& hello);
   [[nodiscard]] Result<void> CheckAnswer(const LinkAnswer& answer);
   void Answer(const Result<LinkHello>& hello);

@@ -70,7 +70,8 @@ void MessageLink::Written() {
 // Receiving messages
 
 void MessageLink::Received(size_t size_bytes) {
-  if (process_->is_displaced) return events_.Lost(*this, "another process has the id of its node");
+  // Pass a copy, because the event may destroy the process.
+  if (!process_->dismissal.empty()) return events_.Lost(*this, std::string(process_->dismissal));
   process_->last_contact_us = clock_.MonotonicUs();
   unanswered_us_ = 0;
   asked_ = false;

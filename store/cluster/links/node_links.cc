@@ -70,7 +70,8 @@ NodeLinks::NodeLinks(const Env& env, Options options, Events events)
                        .run = env.random.Next(),
                        .address = std::move(options.address),
                        .tls = std::move(options.tls),
-                       .namesakes = std::make_shared<DuplicateNodeGuard>(env.clock, options.node)},
+                       .namesakes = std::make_shared<DuplicateNodeGuard>(env.clock, options.node),
+                       .builds = std::make_shared<BuildGuard>(env.clock)},
               .space = space_,
               .troubles = LinkFailureLog(env.clock),
               .received =

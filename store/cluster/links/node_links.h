@@ -102,6 +102,12 @@ class NodeLinks {
   [[nodiscard]] bool MayBeDuplicate() const;
   [[nodiscard]] const LinkIdentity& identity() const { return shared_.self; }
   [[nodiscard]] DuplicateNodeGuard& namesakes() const { return *shared_.self.namesakes; }
+  [[nodiscard]] BuildGuard& builds() const { return *shared_.self.builds; }
+  /// Tells both guards the newest topology.
+  void Learn(const Topology& topology) const {
+    namesakes().Learn(topology);
+    builds().Learn(topology);
+  }
   /// Replaces the secret. Existing connections keep the old one.
   void SetTls(TlsContext tls) { shared_.self.tls = std::move(tls); }
 

@@ -8,7 +8,6 @@ namespace cloakroom {
 NoticeLink::NoticeLink(Clock& clock, const LinkHandshake::Env& env, const LinkIdentity& self,
                        LinkHandshake::Target target)
     : clock_(clock),
-      use_(target.use),
       handshake_(env, self, std::move(target), std::bind_front(&NoticeLink::Connected, this)) {}
 
 void NoticeLink::Connected(Result<NodeConnection> made) {
@@ -27,7 +26,6 @@ void NoticeLink::Send(std::string notice) {
     link_->Add(waiting_);
     link_->Flush();
   }
-  if (use_ == LinkUse::kMessages) link_.reset();
 }
 
 void NoticeLink::Lost(MessageLink& /*link*/, std::string_view /*reason*/) {

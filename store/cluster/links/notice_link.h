@@ -15,8 +15,7 @@ namespace cloakroom {
 /// incoming messages, and logs nothing.
 class NoticeLink final : private MessageLinkEvents {
  public:
-  /// Starts to connect. With LinkUse::kMessages, which older nodes need, it closes after the first
-  /// notice, because the peer would otherwise use the connection for its own messages.
+  /// Starts to connect.
   NoticeLink(Clock& clock, const LinkHandshake::Env& env, const LinkIdentity& self,
              LinkHandshake::Target target);
   NoticeLink(const NoticeLink&) = delete;
@@ -36,7 +35,6 @@ class NoticeLink final : private MessageLinkEvents {
   void Connected(Result<NodeConnection> made);
 
   Clock& clock_;
-  const LinkUse use_;
   LinkHandshake handshake_;
   std::array<char, 64> space_{};  // the read buffer for pongs
   std::unique_ptr<MessageLink> link_;

@@ -7,7 +7,6 @@
 #include "store/base/inject_bug.h"
 #include "store/cluster/failover/in_sync_replicas.h"
 #include "store/cluster/logins/scattered_namespaces.h"
-#include "store/cluster/topology/features.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/updated_fields.h"
 
@@ -140,8 +139,7 @@ std::vector<uint64_t> CrossShardLogins::ReportReuses(const Actor& actor) {
   const SessionSpace& sessions = rpc_.sessions();
   std::vector<uint64_t> revoking;
   for (const auto& [session, ns] : sessions.TakeReusedElsewhere()) {
-    const bool has_ns = AllSupport(rpc_.peers.topology(), Feature::kNamespaceInLogin);
-    Job& job = AddJob(Stage::kAsks, {.ns = has_ns ? ns : "", .actor = actor});
+    Job& job = AddJob(Stage::kAsks, {.ns = ns, .actor = actor});
     ReportReuse(job, session, 2 * RotatedToken::kMax);
     if (MayRevokeOnReuse(rpc_.peers.topology().settings, ns)) revoking.push_back(job.number);
   }
@@ -412,13 +410,8 @@ std::string CrossShardLogins::EncodeArrival(const Job& job, LoginMessage message
   message.auth = job.request.auth_at;
   message.auth_wall = job.request.auth_wall;
   message.cap = job.request.cap;
-  if (AllSupport(rpc_.peers.topology(), Feature::kNamedVictims))
-    message.victims = job.request.victims;
+  message.victims = job.request.victims;
   message.is_login = job.request.is_login;
-  // If all nodes report transits, a revocation that overlaps with this move is repeated.
-  message.knows_revocation =
-      message.to && (AllSupport(rpc_.peers.topology(), Feature::kSessionTransits) ||
-                     WasJustRevoked(sessions, described.op, shard_.now()));
   message.idle_ms = job.request.idle_ms;
   message.abs_ms = job.request.abs_ms;
   return Encode(message);
@@ -472,8 +465,7 @@ void CrossShardLogins::Refuse(Job& job) {
   using Operation = LoginMessage::Operation;
   Settle(job, Fail(Code::kNoSession, "the session has ended"));
   job.stage = Stage::kRefuses;
-  const bool may_stay = rpc_.sessions().FindLive(job.outgoing.parked, shard_.now()) != nullptr &&
-                        AllSupport(rpc_.peers.topology(), Feature::kSessionTransits);
+  const bool may_stay = rpc_.sessions().FindLive(job.outgoing.parked, shard_.now()) != nullptr;
   Call(job,
        {.operation = may_stay ? Operation::kWithdraw : Operation::kRefuse,
         .next = job.outgoing.next},
@@ -516,7 +508,7 @@ bool CrossShardLogins::IsOutgoing(const SessionKey& token, uint64_t client) {
 
 std::optional<bool> CrossShardLogins::HasArrived(const SessionKey& key, bool asks,
                                                  uint64_t client) {
-  if (!IsParked(key) || !AllSupport(rpc_.peers.topology(), Feature::kSessionTransits)) return false;
+  if (!IsParked(key)) return false;
   for (auto& [number, job] : jobs_) {
     if (!job.is_parked() || job.outgoing.parked != key) continue;
     if (asks) {

@@ -8,7 +8,6 @@
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/scattered_namespaces.h"
-#include "store/cluster/topology/features.h"
 #include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/rows/user_block.h"
@@ -28,9 +27,7 @@ FoundSession FindAllowed(const SessionSpace& sessions, const LoginMessage& messa
 /// The value of LoginAnswer::ns for the session at `key`.
 std::string NamespaceAwaitingReplicas(const RpcContext& rpc, const SessionKey& key) {
   const SessionSpace& sessions = rpc.sessions();
-  if (!sessions.namespaces().has_acks() ||
-      !AllSupport(rpc.peers.topology(), Feature::kSessionTransits))
-    return "";
+  if (!sessions.namespaces().has_acks()) return "";
   const SessionSpace::Found found = sessions.Find(key, rpc.shard.now());
   if (found.entry == nullptr) return "";
   const Namespace& ns = sessions.NamespaceOf(found.view);
@@ -143,7 +140,6 @@ bool LoginArrivals::Reuse(const LoginMessage& message, LoginAnswer& answer) {
   const SessionSpace& sessions = rpc_.sessions();
   const FoundSession found = FindSession(sessions, message.next, shard_.now(), message.only_ns);
   if (found.entry == nullptr || !rpc_.Owns(found.key.slot())) {
-    if (!AllSupport(rpc_.peers.topology(), Feature::kSessionTransits)) return true;
     answer.state = LoginAnswer::State::kEnded;
     answer.successor = found.entry == nullptr ? found.elsewhere : found.key;
     return true;
@@ -219,7 +215,6 @@ std::optional<Result<IssuedSession>> LoginArrivals::Arrive(const LoginMessage& m
   request.victims = message.victims;
   request.to = message.to;
   request.is_login = message.is_login;
-  request.knows_revocation = message.knows_revocation;
   request.changes.deleted = merge.deleted;
   request.changes.meta = merge.meta;
   request.changes.fields = merge.fields;

@@ -12,12 +12,13 @@ namespace {
 // Flags for the optional fields of a message.
 constexpr uint64_t kHasAuth = 1;
 constexpr uint64_t kHasCap = 2;
-// Flags a field that is encoded after the op, where nodes of build 1 ignore it.
+// Flags a field that is encoded after the op.
 constexpr uint64_t kHasAuthWall = 4;
 constexpr uint64_t kHasTo = 8;
 constexpr uint64_t kHasIdle = 16;
 constexpr uint64_t kHasAbs = 32;
 constexpr uint64_t kIsNoLogin = 64;
+// Without this flag, 0.7.0 refuses a login just after a revocation. It is never read.
 constexpr uint64_t kKnowsRevocation = 128;
 constexpr uint64_t kHasVictims = 256;
 
@@ -52,8 +53,7 @@ std::string Encode(const LoginMessage& message) {
   AppendVarint(out, (message.auth ? kHasAuth : 0) | (message.cap ? kHasCap : 0) |
                         (message.auth_wall ? kHasAuthWall : 0) | (message.to ? kHasTo : 0) |
                         (message.idle_ms ? kHasIdle : 0) | (message.abs_ms ? kHasAbs : 0) |
-                        (message.is_login ? 0 : kIsNoLogin) |
-                        (message.knows_revocation ? kKnowsRevocation : 0) |
+                        (message.is_login ? 0 : kIsNoLogin) | (message.to ? kKnowsRevocation : 0) |
                         (message.victims.empty() ? 0 : kHasVictims));
   if (message.to) out += message.to->view();
   if (message.idle_ms) AppendVarint(out, static_cast<uint64_t>(*message.idle_ms));
@@ -130,7 +130,6 @@ Result<LoginMessage> DecodeLoginMessage(std::string_view bytes) {
     if ((parts & kHasIdle) != 0) message.idle_ms = ReadTime(in);
     if ((parts & kHasAbs) != 0) message.abs_ms = ReadTime(in);
     message.is_login = (parts & kIsNoLogin) == 0;
-    message.knows_revocation = (parts & kKnowsRevocation) != 0;
     if ((parts & kHasAuth) != 0) {
       const TimeMs at = ReadTime(in);
       message.auth = AuthTime(at, ReadTime(in));

@@ -18,13 +18,11 @@ namespace cloakroom {
 
 struct LoginMessage {
   enum class Operation : uint8_t {
-    kArrive = 1,  // create the session
-    kRefuse = 2,  // end the session, and refuse its token from now on
-    kReuse = 3,   // a client has presented one of the session's rotated tokens
-    // Operations that need Feature::kSessionStores.
-    kEnd = 4,     // a DESTROY named a token whose successor is `next`: see SuccessorSession
-    kRepeat = 5,  // return the session, if `next` was rotated to `to`
-    // Operations that need Feature::kSessionTransits.
+    kArrive = 1,    // create the session
+    kRefuse = 2,    // end the session, and refuse its token from now on
+    kReuse = 3,     // a client has presented one of the session's rotated tokens
+    kEnd = 4,       // a DESTROY named a token whose successor is `next`: see SuccessorSession
+    kRepeat = 5,    // return the session, if `next` was rotated to `to`
     kWithdraw = 6,  // like kRefuse, unless the arrival is already final
     kFind = 7,      // read-only: kMade if the session has arrived, else kRefused; not final
   };
@@ -34,7 +32,7 @@ struct LoginMessage {
   uint64_t number = 0;  // the sender's call number
   SessionKey next;      // the session's token
 
-  std::string_view only_ns{};  // the namespace that kReuse is limited to, since build 4
+  std::string_view only_ns{};  // the namespace that kReuse is limited to
 
   // Fields of kArrive.
   std::string_view user{};
@@ -45,13 +43,12 @@ struct LoginMessage {
   std::optional<SessionCap> cap{};
   std::string_view op{};  // a SessionPlaceOp, optionally followed by a SessionMergeOp
 
-  // kArrive, with Feature::kSessionStores: see ArrivalRequest. kRepeat has `to` and `user`.
+  // kArrive: see ArrivalRequest. kRepeat has `to` and `user`.
   std::optional<SessionKey> to{};
   bool is_login = true;
-  bool knows_revocation = false;
   std::optional<TimeMs> idle_ms{};
   std::optional<TimeMs> abs_ms{};
-  std::vector<SessionHandle> victims{};  // sessions to evict; needs Feature::kNamedVictims
+  std::vector<SessionHandle> victims{};  // sessions to evict
 
   /// kEnd, kRepeat: the session must be in one of these namespaces. Empty: any namespace.
   std::vector<std::string> namespaces{};
@@ -73,7 +70,7 @@ struct LoginAnswer {
   IssuedSession made{};
   std::optional<Error> refusal{};
 
-  // Fields of kMade under `ack replicas`. They need Feature::kSessionTransits.
+  // Fields of kMade under `ack replicas`.
   std::string ns{};
   uint64_t topology = 0;  // from this version on, each in-sync replica has the session
 

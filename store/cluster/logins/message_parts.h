@@ -27,7 +27,7 @@ inline SessionHandle ReadHandle(ByteReader& in) {
   return in.ok() ? SessionHandle::FromBytes(bytes) : SessionHandle();
 }
 
-/// With Feature::kIncidents, a request may begin with this byte, an account and a client.
+/// A request may begin with this byte, an account and a client.
 inline constexpr char kActorPrefix = 0x7f;
 
 inline std::string EncodeActor(const Actor& actor) {

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "store/base/hash.h"
-#include "store/cluster/topology/features.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -70,8 +69,7 @@ bool ScatteredNamespaces::ChangeReuse(Topology& next, ShardId self) {
   constexpr int64_t kPauseUsPerNamespace = 5;
   const SessionSpace& sessions = shard_.keys().sessions();
   const TopologyShard* const owner = next.OwnerOf(0);
-  if (owner == nullptr || owner->id != self || clock_.MonotonicUs() < next_reuse_check_us_ ||
-      !AllSupport(next, Feature::kSessionTransits))
+  if (owner == nullptr || owner->id != self || clock_.MonotonicUs() < next_reuse_check_us_)
     return false;
   std::string buckets(kReuseBuckets,
                       sessions.PolicyOf(nullptr).on_reuse == OnReuse::kRevoke ? '1' : '0');
@@ -112,7 +110,6 @@ bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
                 [now_us](const auto& each) { return now_us - each.second > kWantedUs; });
   std::erase_if(proposed_, [&next](const auto& each) { return each.second < next.version; });
   const SessionSpace& sessions = shard_.keys().sessions();
-  const bool all_know = AllSupport(next, Feature::kSessionStores);
   std::set<std::string> needed;
   for (const auto& [name, since_us] : wanted_us_) needed.insert(name);
   for (const std::string& ns : sessions.namespaces().with_scattered())
@@ -131,7 +128,7 @@ bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
   }
 
   const auto hands_over = [](const TopologyShard& each) { return each.transfer.to != kNoShard; };
-  if (!all_know || std::ranges::any_of(next.shards, hands_over)) return changes;
+  if (std::ranges::any_of(next.shards, hands_over)) return changes;
   std::vector<std::string> unneeded;
   for (const auto& [name, value] : next.settings)
     if ((name.starts_with(kScatteredSetting) || name.starts_with(kScatteredHistorySetting) ||

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "store/cluster/failover/shard_plan.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 
@@ -28,7 +27,6 @@ void ShardLogins::OnTopologyChanged() {
   const SlotSet before = std::exchange(searched_, moves_.own());
   const SlotSet gained = KeySlotsOf(moves_.own() & ~before);
   if (gained.any()) cross_shard_.Begin(gained);
-  all_answer_ = AllSupport(*newest, Feature::kUserChecks);
   // With a single shard, a waiting login enforces the session limit locally.
   if (newest->shards.size() < 2) checks_.EndChecks();
   checks_.OnTopologyChanged();

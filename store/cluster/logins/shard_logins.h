@@ -19,8 +19,7 @@ class ShardLogins {
   ShardLogins(ShardRpc& rpc, Random& random, ClusterMember& member, const SlotMoves& moves);
 
   [[nodiscard]] CrossShardLogins& cross_shard() { return cross_shard_; }
-  /// Returns nullptr if some node is too old to answer user checks.
-  [[nodiscard]] UserChecks* checks() { return all_answer_ ? &checks_ : nullptr; }
+  [[nodiscard]] UserChecks& checks() { return checks_; }
   /// Called when the topology has changed, and when this node begins to serve.
   void OnTopologyChanged();
   /// Applies the pending setting changes to `next`: see ClusterMember::Events::change.
@@ -47,7 +46,6 @@ class ShardLogins {
   LoginArrivals arrivals_{rpc_, cross_shard_};
   UserChecks checks_{rpc_};
   UserAnswers answers_{rpc_, cross_shard_, checks_};
-  bool all_answer_ = false;
   SlotSet searched_;  // the slots that cross_shard_ has scanned for parked sessions
 };
 

@@ -136,12 +136,6 @@ bool UserAnswers::Count(NodeId from, const UserMessage& message) {
     transits.DelayDepartures(message.ns, message.user, *message.delay_ms);
     answer.quiet_us = static_cast<uint32_t>(
         std::min<int64_t>(transits.QuietUs(message.ns, message.user), UINT32_MAX));
-    if (message.destination && rpc_.Serves(message.destination->slot())) {
-      if (shard_.budget().limited() && rpc_.MayLog() && !shard_.FreeMemory())
-        answer.obstacle = UserAnswer::Obstacle::kNoMemory;
-      else if (!CheckUnused(rpc_.sessions(), *message.destination, shard_.now()))
-        answer.obstacle = UserAnswer::Obstacle::kExists;
-    }
   }
   const SessionSpace& sessions = rpc_.sessions();
   if (const Namespace* const ns = sessions.FindNamespace(message.ns)) {
@@ -184,20 +178,6 @@ bool UserAnswers::Evict(NodeId from, const UserMessage& message) {
   // An eviction is stale if a later count has seen its sessions alive and may have chosen other
   // victims.
   const bool is_stale = last_counts_[UserHashOf(message)] != job || progress.round > message.round;
-  if (message.added_bytes != 0 && progress.ended.empty()) {
-    sessions.work().Begin(shard_.now());
-    std::vector<SessionHandle> victims = message.handles;
-    const Result<void> fits = CheckQuotaAfterEviction(
-        sessions, {ns, nullptr, &victims}, message.user, message.added_bytes, shard_.now());
-    if (!sessions.work().End()) return false;
-    if (!fits) {
-      // A duplicate message must not evict again.
-      if (!is_stale) last_counts_.erase(UserHashOf(message));
-      answer.set_refusal(fits.error());
-      Reply(from, answer);
-      return true;
-    }
-  }
   WriteBatch batch;
   for (const SessionHandle& handle : message.handles) {
     if (ns == nullptr || is_stale) break;

@@ -5,7 +5,6 @@
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/session_transits.h"
-#include "store/cluster/topology/features.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/rows/user_block.h"
 
@@ -70,10 +69,9 @@ bool UserChecks::NeedsEvictions(uint64_t client) const {
   return known != jobs_.end() && !known->second.evicted.empty();
 }
 
-std::optional<PendingEviction> UserChecks::PendingEvictionOf(uint64_t client) const {
-  if (!AllSupport(rpc_.peers.topology(), Feature::kPendingEvictions)) return std::nullopt;
+PendingEviction UserChecks::PendingEvictionOf(uint64_t client) const {
   const Request& request = jobs_.at(client).request;
-  return PendingEviction{request.ns, request.user, request.cap.max, Victims(client), request.actor};
+  return {request.ns, request.user, request.cap.max, Victims(client), request.actor};
 }
 
 std::shared_ptr<const Evictions> UserChecks::EvictAfter(uint64_t client, RowKey row,
@@ -310,11 +308,9 @@ void UserChecks::Count(Job& job, TimeMs delay_ms) {
   job.count = 0;
   job.counted.clear();
   UserMessage message = MessageOf(job, UserMessage::Operation::kCount);
-  if (AllSupport(rpc_.peers.topology(), Feature::kSessionTransits))
-    message.delay_ms = static_cast<uint16_t>(delay_ms);
-  job.lists_timed_out = job.request.cap.on_limit == OnLimit::kReject &&
-                        AllSupport(rpc_.peers.topology(), Feature::kTimedOutDevices) &&
-                        !InjectBug(Bug::kTimedOutBlocksLogin);
+  message.delay_ms = static_cast<uint16_t>(delay_ms);
+  job.lists_timed_out =
+      job.request.cap.on_limit == OnLimit::kReject && !InjectBug(Bug::kTimedOutBlocksLogin);
   message.lists_timed_out = job.lists_timed_out;
   for (const auto& [shard, slot] : slots_) Call(job, shard, message, &UserChecks::OnCounted);
 }

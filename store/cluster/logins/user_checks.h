@@ -63,9 +63,9 @@ class UserChecks {
   [[nodiscard]] const std::vector<SessionHandle>& Victims(uint64_t client) const {
     return jobs_.at(client).evicted;
   }
-  /// The row to log with the client's login. No value: a node is too old.
+  /// The row to log with the client's login.
   ///   precondition  NeedsEvictions
-  [[nodiscard]] std::optional<PendingEviction> PendingEvictionOf(uint64_t client) const;
+  [[nodiscard]] PendingEviction PendingEvictionOf(uint64_t client) const;
   /// Returns the new session's handle or the login's error. No value: not known yet.
   using LoginOutcome = std::function<std::optional<Result<SessionHandle>>()>;
   /// Ends the client's check. If the login succeeds, its evictions follow, even without the client.

@@ -16,7 +16,6 @@ std::string Encode(const UserMessage& message) {
   if (const auto time = message.auth_wall ? message.auth_wall : message.auth_age_ms)
     AppendVarint(out, static_cast<uint64_t>(*time));
   AppendHandles(out, message.handles);
-  if (message.added_bytes != 0) AppendInt(out, message.added_bytes);
   if (message.delay_ms) AppendInt(out, *message.delay_ms);
   if (message.lists_timed_out) AppendInt(out, uint8_t{1});
   if (message.destination) out += message.destination->view();
@@ -36,8 +35,6 @@ std::string Encode(const UserAnswer& answer) {
   }
   if (answer.successor) out += answer.successor->view();
   if (answer.quiet_us) AppendInt(out, *answer.quiet_us);
-  if (answer.obstacle != UserAnswer::Obstacle::kNone)
-    AppendInt(out, static_cast<uint8_t>(answer.obstacle));
   return out;
 }
 
@@ -56,12 +53,10 @@ Result<UserMessage> DecodeUserMessage(std::string_view bytes) {
   if (const uint64_t form = in.Varint())
     (form == 2 ? message.auth_age_ms : message.auth_wall) = ReadTime(in);
   message.handles = ReadHandles(in);
-  if (in.left() > 0 && message.operation == UserMessage::Operation::kEvict)
-    message.added_bytes = in.Int<uint64_t>();
   if (in.left() > 0 && message.operation == UserMessage::Operation::kCount)
     message.delay_ms = in.Int<uint16_t>();
   if (in.left() == 1 && message.delay_ms) message.lists_timed_out = in.Int<uint8_t>() != 0;
-  if (in.left() > 0 && (message.delay_ms || message.operation == UserMessage::Operation::kResolve))
+  if (in.left() > 0 && message.operation == UserMessage::Operation::kResolve)
     message.destination = ReadKey(in);
   if (!in.ok() || in.left() > 0 || message.user.empty())
     return Fail(Code::kDamaged, "a malformed message about a user");
@@ -86,7 +81,6 @@ Result<UserAnswer> DecodeUserAnswer(std::string_view bytes) {
   }
   if (in.left() == SessionKey::kBytes) answer.successor = ReadKey(in);
   if (in.left() > 0) answer.quiet_us = in.Int<uint32_t>();
-  if (in.left() > 0) answer.obstacle = UserAnswer::Obstacle{in.Int<uint8_t>()};
   if (!in.ok() || in.left() > 0) return Fail(Code::kDamaged, "a malformed answer about a user");
   return answer;
 }

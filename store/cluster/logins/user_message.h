@@ -34,18 +34,13 @@ struct UserMessage {
   std::string_view user{};
   std::optional<TimeMs> auth_wall{};     // kCheck, kLock: AUTHAT as wall-clock time
   std::vector<SessionHandle> handles{};  // the sessions that kEvict ends
-  /// kCount, with Feature::kSessionTransits: see SessionTransits::DelayDepartures.
+  /// kCount: see SessionTransits::DelayDepartures.
   std::optional<uint16_t> delay_ms{};
-  /// With `delay_ms` and Feature::kTimedOutDevices: list only sessions that GivesWayToLogin.
+  /// With `delay_ms`: list only sessions that GivesWayToLogin.
   bool lists_timed_out = false;
-  /// Sent with `delay_ms`, and only by build 8, which evicts before the login: the key under which
-  /// the destination will store the session.
-  std::optional<SessionKey> destination{};
-  /// kEvict, sent only by build 8: the size of the incoming session. Nothing is evicted unless it
-  /// will fit the quota. 0: no such check.
-  uint64_t added_bytes = 0;
-  Actor actor{};  // who caused an eviction, for the audit log
-  // The login's age, which replaces `auth_wall` with Feature::kLoginAges.
+  std::optional<SessionKey> destination{};  // kResolve
+  Actor actor{};                            // who caused an eviction, for the audit log
+  // The login's age, which replaces `auth_wall` after AUTHAGE.
   std::optional<TimeMs> auth_age_ms{};
 };
 
@@ -68,15 +63,12 @@ struct UserAnswer {
   std::vector<Session> sessions{};
   /// The time since the last session transit, if the request had `delay_ms`.
   std::optional<uint32_t> quiet_us{};
-  /// With `quiet_us`: why the message's `destination` would be refused.
-  enum class Obstacle : uint8_t { kNone = 0, kNoMemory = 1, kExists = 2 } obstacle{};
   std::optional<SessionKey> successor{};  // the result of kResolve
 
   /// kCheck, kLock: whether the user is blocked. The wire format has this flag in place of `count`.
   [[nodiscard]] bool blocked() const { return count != 0; }
   void set_blocked(bool is_blocked) { count = is_blocked ? 1 : 0; }
   /// Why the request was refused, if it was. kCheck, kLock: the login precedes a revocation.
-  /// kEvict: `added_bytes` would not fit the quota.
   [[nodiscard]] std::optional<std::string_view> refusal() const {
     if (revoked.empty()) return std::nullopt;
     return revoked;

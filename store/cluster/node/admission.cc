@@ -6,7 +6,6 @@
 #include "store/base/text/matched_replies.h"
 #include "store/cluster/links/link_address.h"
 #include "store/cluster/links/link_handshake.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -38,10 +37,6 @@ std::string Admission::WhyOutside(const Topology* known, NodeId self) const {
   if (known != nullptr && (was_member_ || seeds_.empty()))
     return fmt::format("{} from the cluster. Start it with an empty directory to add it again",
                        kNodeRemoved);
-  if (const Result<void> supported = CheckSupport(
-          known, Feature::kStandbys, "This node is waiting to join as a standby, which needs");
-      standby_ && !supported)
-    return supported.error().message;
   if (known != nullptr) return "This node is joining the cluster, and waits for the voters";
   if (stays_out_)
     return "This node has data of its own, so it ignores cluster-join. If it is the first node, "

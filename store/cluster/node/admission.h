@@ -26,8 +26,6 @@ class Admission {
   void Ask(std::vector<PeerAddress> seeds);
   /// Records that this node ignores its seeds, because joining would discard its data.
   void StayOut() { stays_out_ = true; }
-  /// Sets whether this node wants to join as a standby.
-  void set_standby(bool standby) { standby_ = standby; }
   /// Called with each topology that is chosen.
   void Learn(const Topology& newest, NodeId self);
 
@@ -46,7 +44,6 @@ class Admission {
   std::vector<PeerAddress> seeds_;
   int64_t asks_since_us_ = 0;
   bool stays_out_ = false;
-  bool standby_ = false;
   bool was_member_ = false;
   bool is_new_ = false;
 };

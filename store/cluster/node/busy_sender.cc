@@ -5,7 +5,6 @@
 
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
-#include "store/cluster/failover/lease_voter.h"
 #include "store/cluster/failover/liveness.h"
 
 namespace cloakroom {
@@ -38,9 +37,8 @@ void BusySender::SetPlan(Plan plan) {
   DCHECK(plan.self.namesakes == nullptr);
   std::erase_if(links_, [&](const auto& each) {
     const auto target = plan.targets.find(each.first);
-    const Target& old = plan_.targets.at(each.first);
-    return target == plan.targets.end() || target->second.address != old.address ||
-           (target->second.mode == Mode::kLongGrant) != (old.mode == Mode::kLongGrant);
+    return target == plan.targets.end() ||
+           target->second.address != plan_.targets.at(each.first).address;
   });
   plan_ = std::move(plan);
   plan_.self.namesakes = std::make_shared<DuplicateNodeGuard>(clock_, plan_.self.node);
@@ -50,7 +48,6 @@ void BusySender::SetPlan(Plan plan) {
 void BusySender::Check() {
   queued_.clear();
   const int64_t beat_us = pulse_->beat_us;
-  const bool has_run = std::exchange(beat_us_, beat_us) != beat_us;
   const int64_t now_us = clock_.BootUs();
   const TimeMs busy_ms = (now_us - beat_us) / 1000;
   const bool stalls = busy_ms >= Liveness::kStallMs;
@@ -61,7 +58,7 @@ void BusySender::Check() {
   if (reconnects) reconnect_us_ = now_us + kReconnectIdleUs;
   std::erase_if(links_, [&](const auto& each) {
     const Mode mode = plan_.targets.at(each.first).mode;
-    return (reconnects && each.second.is_lost()) || (mode == Mode::kLongGrant && has_run) ||
+    return (reconnects && each.second.is_lost()) ||
            (mode != Mode::kConnected && now_us - stalled_us_ > kKeepOnDemandUs);
   });
   const TimeMs bystander_ms =
@@ -71,7 +68,7 @@ void BusySender::Check() {
   for (const auto& [node, target] : plan_.targets) {
     if (const auto link = links_.find(node); link != links_.end())
       Notify(node, link->second);
-    else if (target.mode == Mode::kConnected || (target.mode == Mode::kLongGrant && stalls) ||
+    else if (target.mode == Mode::kConnected ||
              (target.mode == Mode::kOnDemand && busy_ms >= kOnDemandMs))
       Connect(node);
     else if (target.mode == Mode::kQueued && busy_ms >= kOnDemandMs)
@@ -92,32 +89,20 @@ void BusySender::ConnectQueued() {
 }
 
 void BusySender::Connect(NodeId node) {
-  const Target& target = plan_.targets.at(node);
-  const LinkUse use = target.mode == Mode::kLongGrant ? LinkUse::kMessages : LinkUse::kNotices;
-  const LinkHandshake::Target peer{target.address, node, use};
+  const LinkHandshake::Target peer{plan_.targets.at(node).address, node, LinkUse::kNotices};
   Notify(node, links_.try_emplace(node, clock_, env_, plan_.self, peer).first->second);
 }
 
 void BusySender::Notify(NodeId node, NoticeLink& link) {
   const TimeMs busy_ms = (clock_.BootUs() - pulse_->beat_us) / 1000;
-  link.Send(busy_ms < Liveness::kStallMs ? ""
-                                         : NoticeFor(node, plan_.targets.at(node).mode, busy_ms));
+  link.Send(busy_ms < Liveness::kStallMs ? "" : NoticeFor(node));
 }
 
-std::string BusySender::NoticeFor(NodeId node, Mode mode, TimeMs busy_ms) {
+std::string BusySender::NoticeFor(NodeId node) {
   const uint64_t request = pulse_->running;
   if (request != 0) pulse_->reported = request;
-  ShardMessage message{
+  const ShardMessage message{
       .kind = NodeMessageKind::kBusy, .run = plan_.run, .round = request, .shards = plan_.led};
-  if (mode == Mode::kLongGrant) {
-    DCHECK(!plan_.led.empty());  // only a primary requests a lease
-    message.kind = NodeMessageKind::kLease;
-    // Use a round number that matches no lease request, so that the answer does not extend the
-    // lease.
-    message.round = UINT64_MAX;
-    message.version = plan_.list;
-    message.shards.front().span_ms = Liveness::kBusyMaxMs - busy_ms + LeaseVoter::kGrantMs;
-  }
   return EncodeNodeMessage({.kind = message.kind,
                             .cluster = plan_.self.cluster,
                             .from = plan_.self.node,

@@ -32,7 +32,6 @@ class BusySender {
     kOnDemand,   // connects early in a stall
     kQueued,     // like kOnDemand, but connections are rate-limited
     kBystander,  // queued last, because no lease or role depends on the notice
-    kLongGrant,  // the node predates notices, so each stall requests one long grant
   };
   struct Target {
     PeerAddress address{};
@@ -41,7 +40,6 @@ class BusySender {
   struct Plan {
     LinkIdentity self{};
     uint64_t run = 0;
-    uint64_t list = 0;              // see Topology::list
     std::vector<ShardEntry> led{};  // the shard that this process leads, if any
     std::map<NodeId, Target> targets{};
   };
@@ -55,7 +53,7 @@ class BusySender {
   void Connect(NodeId node);
   void ConnectQueued();
   void Notify(NodeId node, NoticeLink& link);
-  [[nodiscard]] std::string NoticeFor(NodeId node, Mode mode, TimeMs busy_ms);
+  [[nodiscard]] std::string NoticeFor(NodeId node);
 
   Clock& clock_;
   const std::shared_ptr<LoopPulse> pulse_;
@@ -66,7 +64,6 @@ class BusySender {
   Plan plan_;
   std::deque<NodeId> queued_;  // targets that wait for a connection
   std::map<NodeId, NoticeLink> links_;
-  int64_t beat_us_ = 0;       // the main loop's heartbeat at the last Check
   int64_t stalled_us_ = 0;    // when the main loop was last seen to stall
   int64_t reconnect_us_ = 0;  // when lost connections are replaced even without a stall
 };

@@ -6,14 +6,11 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
 
 constexpr TimeMs kFasterDiskFactor = 4;
-// The disk stall time to assume while some nodes are too old for disk reports.
-constexpr TimeMs kUnreportedStallMs = 2000;
 // The longest disk stall that an election tolerates. A vote and the start of an epoch each take two
 // syncs, and time out after 5 s.
 constexpr TimeMs kElectionStallMaxMs = 2400;
@@ -35,7 +32,6 @@ void DiskReports::Update(const Topology& topology, Report own, TimeMs wait_ms) {
   if (own.state == sent_.state && now_us < repeat_us_) return;
   sent_ = own;
   repeat_us_ = now_us + kRepeatMs * 1000;
-  if (!AllSupport(topology, Feature::kDiskHealth)) return;
   std::string payload;
   AppendVarint(payload, static_cast<uint64_t>(own.state));
   AppendVarint(payload, static_cast<uint64_t>(own.stall_ms));
@@ -80,12 +76,10 @@ bool DiskReports::MayTakeOver(const Topology& topology, NodeId node) const {
   if (InjectBug(Bug::kFlapsOnSlowDisks)) return true;
   if (Of(node).state != DiskState::kOk) return false;
   if (own_.state == DiskState::kOk) return true;
-  const TimeMs assumed_ms = AllSupport(topology, Feature::kDiskHealth) ? 0 : kUnreportedStallMs;
   const auto is_faster = [&](NodeId other) {
     const Report report = Of(other);
     if (report.stall_ms > kElectionStallMaxMs) return false;
-    return own_.state == DiskState::kFull ||
-           std::max(report.stall_ms, assumed_ms) * kFasterDiskFactor <= wait_ms_;
+    return own_.state == DiskState::kFull || report.stall_ms * kFasterDiskFactor <= wait_ms_;
   };
   // The shard does not serve until a majority of the voters has synced the new epoch.
   return is_faster(node) &&

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/heartbeats.h"
 
 namespace cloakroom {
@@ -10,7 +9,6 @@ namespace cloakroom {
 void ShardLinks::Learn(const Topology& newest, NodeId self) {
   for (const TopologyShard& shard : newest.shards) shards_.try_emplace(shard.id);
   const bool is_full_mesh = IsFullMesh(newest);
-  const bool has_labels = AllSupport(newest, Feature::kLinkLabels);
   for (auto& [id, entry] : shards_) {
     const TopologyShard* const shard = newest.FindShard(id);
     const NodeId now = shard == nullptr ? kNoNode : shard->primary;
@@ -23,7 +21,7 @@ void ShardLinks::Learn(const Topology& newest, NodeId self) {
       entry.link->SetPrimary(kNoNode, {});
     else
       entry.link->SetPrimary(primary->id, primary->link_address());
-    if (has_labels && shard != nullptr) entry.link->SetEpoch(id, shard->epoch);
+    if (shard != nullptr) entry.link->SetEpoch(id, shard->epoch);
     if (is_full_mesh) entry.link->KeepConnected();
     if (std::exchange(entry.primary, now) != now) events_.changed(id);
   }

@@ -3,7 +3,6 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/heartbeats.h"
 #include "store/tls/tls_context.h"
 
@@ -34,7 +33,6 @@ bool WarningReports::AreLoaded(std::span<const std::string> secrets) const {
 void WarningReports::Update(const Topology& topology, NodeId self,
                             const std::vector<std::string>& warnings) {
   std::erase_if(received_, [&topology](const auto& each) { return !topology.Find(each.first); });
-  if (!AllSupport(topology, Feature::kWarnings)) return;
   std::string payload;
   AppendSized(payload, secret_names_);
   AppendVarint(payload, warnings.size());

@@ -8,7 +8,6 @@
 #include "store/cluster/failover/liveness.h"
 #include "store/cluster/node/busy_sender.h"
 #include "store/cluster/topology/failover_timeout.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -53,14 +52,14 @@ void Watchdog::Configure(const Topology& topology, LinkIdentity self, uint64_t r
   std::set<NodeId> waiting;  // the primaries that need this node's grants or acknowledgements
   for (const TopologyShard& each : topology.shards)
     if (is_voter || &each == shard) waiting.insert(each.primary);
-  self.namesakes = nullptr;  // only the main loop may use the duplicate guard
-  BusySender::Plan plan{.self = std::move(self), .run = run, .list = topology.list};
+  // Only the main loop may use the guards.
+  self.namesakes = nullptr;
+  self.builds = nullptr;
+  BusySender::Plan plan{.self = std::move(self), .run = run};
   if (leads) plan.led.push_back({.id = shard->id, .epoch = shard->epoch});
   for (const TopologyNode& node : topology.nodes) {
     if (node.id == id) continue;
-    if (!Supports(node, Feature::kBusyNotices)) {
-      if (leads) plan.targets[node.id] = {node.link_address(), Mode::kLongGrant};
-    } else if (HasNode(topology.voters, node.id)) {
+    if (HasNode(topology.voters, node.id)) {
       plan.targets[node.id] = {node.link_address(), leads ? Mode::kConnected : Mode::kOnDemand};
     } else if (waiting.contains(node.id)) {
       plan.targets[node.id] = {node.link_address(), Mode::kQueued};

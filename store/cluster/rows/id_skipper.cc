@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "store/base/log.h"
-#include "store/cluster/topology/features.h"
 #include "store/rows/ids.h"
 
 namespace cloakroom {
@@ -23,7 +22,7 @@ void IdSkipper::OnTopologyChanged(const Topology& newest) {
   if (std::exchange(due_, due) != due) run_.reset();
   is_due_anywhere_ = IsAnyIdSkipDue(newest) && !InjectBug(Bug::kIssuesIdsEarly);
   floor_ = IdFloor(newest);
-  if (due_ || !AllSupport(newest, Feature::kBackups)) rollback_.reset();
+  if (due_) rollback_.reset();
   for (const auto& [client, deadline_us] : deadlines_us_) context_.woken.insert(client);
   const std::string warning = TableCheckWarning(newest);
   if (std::exchange(logged_warning_, warning) != warning && !warning.empty())

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "store/cluster/topology/features.h"
-
 namespace cloakroom {
 
 ShardRows::ShardRows(ShardRpc& rpc)
@@ -24,9 +22,6 @@ void ShardRows::EndCommand(uint64_t client) {
 void ShardRows::OnTopologyChanged(const Topology& newest) {
   if (std::exchange(cluster_, newest.cluster) != newest.cluster) inbox_.ForgetFence();
   skipper_.OnTopologyChanged(newest);
-  refusal_.reset();
-  if (auto known = CheckSupport(&newest, Feature::kRows, "ids, users and friendships need"); !known)
-    refusal_ = known.error();
   if (std::exchange(context_.version, newest.version) == newest.version || !serves_) return;
   claims_.OnTopologyChanged();
   lookups_.OnTopologyChanged();

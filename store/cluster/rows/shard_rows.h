@@ -30,8 +30,6 @@ class ShardRows {
 
   // For commands.
 
-  /// The error for all row commands while some node's build does not support rows.
-  [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
   // See RpcContext.
   [[nodiscard]] bool Owns(uint32_t slot) const { return context_.Owns(slot); }
   [[nodiscard]] bool Serves(uint32_t slot) const { return context_.Serves(slot); }
@@ -79,7 +77,6 @@ class ShardRows {
   IdSkipper skipper_{context_};
   UuidMaker uuids_;
   std::map<uint64_t, std::any> scans_;  // by client
-  std::optional<Error> refusal_;
   ClusterId cluster_ = kNoCluster;
   bool serves_ = false;
 };

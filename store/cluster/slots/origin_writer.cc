@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "store/base/check.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
 #include "store/cluster/topology/slot_placement.h"
 #include "store/cluster/topology/topology_document.h"
@@ -14,16 +13,15 @@
 namespace cloakroom {
 namespace {
 
-/// Whether recovery needs the topology to be logged with the data, and all nodes support that op.
+/// Whether recovery needs the topology to be logged with the data.
 bool NeedsOrigin(const Topology& topology) {
   const auto survives = [](const auto& setting) {
     const bool is_default =
         setting.first == kPlacementSetting && setting.second == kPlaceByRing.setting;
     return SurvivesRecovery(setting.first) && !is_default;
   };
-  return AllSupport(topology, Feature::kOriginOp) &&
-         (topology.shards.size() > 1 || HasStandbys(topology) ||
-          std::ranges::any_of(topology.settings, survives));
+  return topology.shards.size() > 1 || HasStandbys(topology) ||
+         std::ranges::any_of(topology.settings, survives);
 }
 
 /// Returns the parts of shard `self`'s logged topology that recovery uses.

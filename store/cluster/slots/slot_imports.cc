@@ -178,7 +178,7 @@ void SlotImports::SetWhole(Import& import, bool is_whole) {
 }
 
 void SlotImports::RecordSafe(Import& import) {
-  // Senders before build 13 may hand the slots over before they react to kAnew.
+  // The import starts over, so the sender must not take its earlier messages for safe.
   if (import.state == SlotsAnswer::State::kAnew) return;
   const uint64_t safe = shard_.Reached(ImportLevel());
   while (!import.records.empty() && import.records.front().second <= safe) {

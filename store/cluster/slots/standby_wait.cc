@@ -5,7 +5,6 @@
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -27,8 +26,7 @@ bool StandbyWait::Poll(TimeMs up_ms) {
   ask_us_ = now_us + kAskProgressUs;
   const Topology& topology = *member_.topology();
   const TopologyShard* const receiver = topology.FindShard(shard_);
-  is_over_ = receiver == nullptr || !HasStandbys(topology) ||
-             !AllSupport(topology, Feature::kStandbyWaits) || InjectBug(Bug::kMovesBeforeStandby);
+  is_over_ = receiver == nullptr || !HasStandbys(topology) || InjectBug(Bug::kMovesBeforeStandby);
   if (is_over_) return true;
   // A free standby is assigned to the shard as soon as it makes contact.
   const bool has_own = std::ranges::any_of(topology.nodes, [this](const TopologyNode& node) {

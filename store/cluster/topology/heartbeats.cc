@@ -5,7 +5,6 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -25,10 +24,7 @@ uint64_t SumOfNodeIds(const Topology& topology) {
 
 }  // namespace
 
-bool IsFullMesh(const Topology& topology) {
-  return topology.nodes.size() <= kFullMeshNodesMax ||
-         !AllSupport(topology, Feature::kLargeClusters);
-}
+bool IsFullMesh(const Topology& topology) { return topology.nodes.size() <= kFullMeshNodesMax; }
 
 bool Heartbeats::IsNeighbour(const Topology& topology, const TopologyShard* own,
                              NodeId node) const {

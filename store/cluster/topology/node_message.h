@@ -36,7 +36,7 @@ enum class NodeMessageKind : uint8_t {
   kFence = 13,
   kFenced = 14,
   // Slots that move between shards: see store/cluster/slots/slot_message.h.
-  // 15 was kSlots of build 1.
+  // 15 is retired.
   kSlotsAnswer = 16,
   kSlots = 23,
   kSlotsReport = 24,

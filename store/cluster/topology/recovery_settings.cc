@@ -8,7 +8,6 @@
 #include "store/base/number.h"
 #include "store/base/text/utf8.h"
 #include "store/cluster/topology/failover_timeout.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/slot_placement.h"
 
 namespace cloakroom {
@@ -100,7 +99,7 @@ bool SurvivesRecovery(std::string_view name) {
 void SetIdSkip(Topology& next, ShardId shard, std::optional<IdSkip> skip) {
   if (!skip)
     next.settings.erase(IdSkipSetting(shard));
-  else if (AllSupport(next, Feature::kBackups))
+  else
     next.settings[IdSkipSetting(shard)] =
         fmt::format("{}{}", skip->margin, skip->needs_table_check ? " check" : "");
 }

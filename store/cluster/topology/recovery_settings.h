@@ -28,7 +28,7 @@ inline constexpr uint64_t kRecoveredEpochs = 1'000'000;
 /// The cluster whose standbys have formed this one, or kNoCluster.
 [[nodiscard]] ClusterId PromotedFrom(const Topology& topology);
 void SetPromotedFrom(Topology& next, ClusterId former);
-/// Whether `former` must stop serving. A rehearsal or a promotion by 0.6.0 does not demand that.
+/// Whether `former` must stop serving. A rehearsal does not demand that.
 [[nodiscard]] bool Supersedes(const Topology& topology, ClusterId former);
 void SetSupersedes(Topology& next, ClusterId former);
 /// The cluster that has superseded this one, or kNoCluster.
@@ -47,7 +47,7 @@ struct IdSkip {
   bool needs_table_check = false;  // whether the shards may disagree about rows
   friend bool operator==(const IdSkip&, const IdSkip&) = default;
 };
-/// Requests a skip, unless a node is too old to support it. Without a value, clears the request.
+/// Requests a skip. Without a value, clears the request.
 void SetIdSkip(Topology& next, ShardId shard, std::optional<IdSkip> skip);
 [[nodiscard]] std::optional<IdSkip> DueIdSkip(const Topology& topology, ShardId shard);
 [[nodiscard]] bool IsAnyIdSkipDue(const Topology& topology);

@@ -4,7 +4,6 @@
 #include <string_view>
 
 #include "store/cluster/ring/hash_ring.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 
@@ -22,26 +21,16 @@ inline constexpr char kPlacementSetting[] = "placement";
 /// The default. Plans balance exactly, so more virtual nodes would only lengthen CLUSTER SLOTS.
 inline constexpr SlotPlacement kPlaceByRing{"ring", 8};
 inline constexpr SlotPlacement kPlaceByRanges{"ranges", 0};
-/// The only placement of builds before 7.
+/// A placement that stored topologies may have, but that cannot be chosen.
 inline constexpr SlotPlacement kPlaceByDenseRing{"ring-256", kVirtualNodes};
 
-/// The placement in effect. Older builds ignore the setting, so their placement overrides it:
-/// shards with different plans would move too many slots.
+/// The placement in effect.
 [[nodiscard]] inline SlotPlacement SlotPlacementOf(const Topology& topology) {
-  if (!AllSupport(topology, Feature::kSlotRanges)) return kPlaceByDenseRing;
   const auto found = topology.settings.find(kPlacementSetting);
-  if (found != topology.settings.end() && AllSupport(topology, Feature::kRingPlacement))
+  if (found != topology.settings.end())
     for (const SlotPlacement& each : {kPlaceByRing, kPlaceByDenseRing})
       if (found->second == each.setting) return each;
   return kPlaceByRanges;
-}
-
-/// Keeps a cluster on the ring when its last node before build 7 has been upgraded. A single shard
-/// has no layout to keep, and gets the default.
-inline void KeepRingAfterUpgrade(Topology& next, const TopologyNode& before) {
-  if (Supports(before, Feature::kSlotRanges) || !AllSupport(next, Feature::kRingPlacement)) return;
-  next.settings.emplace(kPlacementSetting,
-                        (next.shards.size() > 1 ? kPlaceByDenseRing : kPlaceByRing).setting);
 }
 
 }  // namespace cloakroom

@@ -13,8 +13,7 @@ namespace {
 constexpr uint64_t kWitness = 1;
 constexpr uint64_t kLeaves = 2;
 constexpr uint64_t kDelayed = 4;
-// Newer node flags have a separate field, because older builds drop unknown flags from the first
-// field.
+// The flags of a node's second field of flags.
 constexpr uint64_t kNoFailover = 1;
 constexpr uint64_t kReads = 2;
 constexpr uint64_t kStandby = 4;

@@ -6,7 +6,6 @@
 
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/node_message.h"
 #include "store/cluster/topology/recovery_settings.h"
 
@@ -175,6 +174,7 @@ Result<void> TopologyRegister::Receive(const PeerAddress& from, std::string_view
   if (read.document && read.document->topology.cluster != frame.cluster)
     return Fail(Code::kDamaged, "cluster {:016x} has sent a document of cluster {:016x}",
                 frame.cluster, read.document->topology.cluster);
+  if (read.document) TRY_VOID(events_.check_sender(frame.from, read.document->topology));
   if (joins) voter_.Join(frame.cluster);
   Handle(frame.from, from, read);
   return {};
@@ -501,8 +501,7 @@ bool TopologyRegister::Submit(const TopologyDocumentPtr& document) {
   const Topology& next = document->topology;
   const TopologyNode* const leader = next.Find(leader_);
   if (leader == nullptr || clock_.MonotonicUs() - learned_us_ > kLeaderUs ||
-      !AllSupport(next, Feature::kLargeClusters) || !IsMergeable(*newest(), next) ||
-      InjectBug(Bug::kBatchesNoChanges))
+      !IsMergeable(*newest(), next) || InjectBug(Bug::kBatchesNoChanges))
     return false;
   Send(leader_, leader->link_address(), {.kind = NodeMessageKind::kSubmit, .document = document});
   awaits_leader_ = true;

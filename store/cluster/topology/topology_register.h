@@ -53,6 +53,9 @@ class TopologyRegister {
     std::function<void(const PeerAddress& from, const NodeMessage& message)> received{};
     /// How long the disk of this node has been hung, or 0.
     std::function<TimeMs()> disk_hung_ms = [] { return 0; };
+    /// Called with each document that another node has sent. An error discards the message.
+    std::function<Result<void>(NodeId from, const Topology& sent)> check_sender =
+        [](NodeId /*from*/, const Topology& /*sent*/) { return Result<void>(); };
     /// The disk has failed to sync. The process must stop at once.
     std::function<void(const Error& error)> failed;
   };

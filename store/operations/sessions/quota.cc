@@ -263,27 +263,4 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
   return Fit(space, change, change.old->view.user, bytes, now, batch);
 }
 
-Result<void> CheckQuotaAfterEviction(const SessionSpace& space, const QuotaChange& change,
-                                     std::string_view user, uint64_t bytes, TimeMs now) {
-  const Namespace* const ns = change.ns;
-  const SessionQuota& whole = space.PolicyOf(ns).quota;
-  if (!whole.any()) return {};
-  const SessionQuota quota = space.quotas().PartOf(whole);
-  const Amount need{1, static_cast<int64_t>(bytes)};
-  Amount lacking = Excess(quota, 0, 0, need);
-  if (ns != nullptr) {
-    WriteBatch unused;
-    TRY_VOID(FitTombstones(space, *ns, false, now, unused));
-    if (!Excess(quota, ns->counts.live, ns->counts.bytes, need).any()) return {};
-    const SessionCounts counts = space.OwnCountsOf(ns, now);
-    TRY_VOID(CheckWork(space));
-    lacking =
-        Excess(quota, counts.live - counts.anonymous, counts.bytes - counts.anonymous_bytes, need);
-    TakeOffEvicted(space, change, user, now, lacking);
-    if (lacking.any()) ++ns->counters.refused;
-  }
-  if (lacking.any()) return Refusal(whole, quota, lacking);
-  return {};
-}
-
 }  // namespace cloakroom

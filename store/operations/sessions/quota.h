@@ -43,11 +43,4 @@ struct QuotaChange {
                                     std::span<const SessionMergeOp> ops, TimeMs now,
                                     WriteBatch& batch);
 
-/// Checks that a new session of `user` with `bytes` will fit after `change.evicted` have ended in
-/// an earlier record.
-///   errors  kVerbatim  QUOTA
-[[nodiscard]] Result<void> CheckQuotaAfterEviction(const SessionSpace& space,
-                                                   const QuotaChange& change, std::string_view user,
-                                                   uint64_t bytes, TimeMs now);
-
 }  // namespace cloakroom

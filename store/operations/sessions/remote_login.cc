@@ -20,8 +20,6 @@ using Form = SessionPlaceOp::Form;
 
 constexpr TimeMs kRefusedMs = 10 * kMinuteMs;  // No message between shards is delayed this long.
 
-constexpr TimeMs kRevokingMs = 10 * kSecondMs;  // A revocation reaches all shards within this time.
-
 SessionKey ReceiptOf(SessionKey ticket) {
   ticket.bytes.back() = static_cast<char>(~ticket.bytes.back());
   return ticket;
@@ -37,9 +35,6 @@ std::optional<SessionKey> LastRotated(const SessionView& session) {
 Result<void> CheckChosen(const SessionSpace& space, const SessionPlaceOp& described,
                          const ArrivalRequest& request, TimeMs now) {
   TRY_VOID(CheckUnused(space, *request.to, now));
-  // A revocation that has already run on this shard would miss the moving session on both shards.
-  if (!request.knows_revocation && WasJustRevoked(space, described, now))
-    return Fail(Code::kVerbatim, "TRYAGAIN Sessions are being revoked");
   const Namespace* const ns = space.FindNamespace(described.ns);
   if (ns != nullptr && space.users().FindHandle(*ns, described.user, described.handle, now))
     return Fail(Code::kVerbatim, "TRYAGAIN The id's slot has migrated to the shard of the session");
@@ -185,14 +180,6 @@ void UndoOutgoing(const SessionSpace& space, const OutgoingSession& outgoing, Ti
 AckLevel CrossShardLevel(const SessionSpace& space, std::string_view ns, bool moves_user) {
   const bool syncs = moves_user || space.PolicyOf(space.FindNamespace(ns)).ack == PolicyAck::kDisk;
   return syncs ? AckLevel::kSafe : AckLevel::kReplicas;
-}
-
-bool WasJustRevoked(const SessionSpace& space, const SessionPlaceOp& session, TimeMs now) {
-  const Namespace* const ns = space.FindNamespace(session.ns);
-  if (ns == nullptr) return false;
-  const TimeMs at = std::max(LastRevocation(space, *ns, session.user, now),
-                             space.users().RevokedAt(*ns, kEveryUser, now));
-  return at >= std::max(session.abs_start, now - kRevokingMs);
 }
 
 Result<IssuedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp& described,

@@ -72,15 +72,11 @@ struct ArrivalRequest {
   std::optional<SessionCap> cap;
   std::optional<SessionKey> to{};  // the chosen token
   bool is_login = true;
-  bool knows_revocation = false;  // no revocation in progress can miss the session
   SetSessionRequest changes{};
   /// The sessions that exceed the user's limit across all shards. Those in this shard end with the
   /// login, which can then use the quota that they free.
   std::span<const SessionHandle> victims{};
 };
-/// Whether the user's sessions were revoked so recently that other shards may not know of it yet.
-[[nodiscard]] bool WasJustRevoked(const SessionSpace& space, const SessionPlaceOp& session,
-                                  TimeMs now);
 /// Stores an incoming session, unless it has already arrived.
 ///   errors  kNoSession     it has a receipt, and has ended or moved on
 ///           TRYAGAIN       its key was refused earlier, or has a tombstone

@@ -77,8 +77,8 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
 void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& key,
             SessionEnd reason, TimeMs now, WriteBatch& batch, std::string_view by = {});
 
-/// Whether ops distinguish reuse from revocation, and name the revoking account. Older versions
-/// cannot read these details, so they are logged only for the history and for a LoginEvent.
+/// Whether ops distinguish reuse from revocation, and name the revoking account. Only the history
+/// and a LoginEvent need these details.
 [[nodiscard]] inline bool LogsEndDetails(const SessionSpace& space, const SessionPolicy& policy) {
   return policy.history_ms != 0 || space.writer().reports_logins();
 }

@@ -85,11 +85,10 @@ bool Enlarges(const SessionSpace& space, std::span<const FoundSession> sessions,
 }
 
 Result<void> UpdateSessions(const SessionSpace& space, std::span<const FoundSession> sessions,
-                            const SetSessionRequest& changes, bool records_names, TimeMs now,
-                            WriteBatch& batch) {
+                            const SetSessionRequest& changes, TimeMs now, WriteBatch& batch) {
   std::vector<SessionMergeOp> merges;
   std::deque<DeviceChange> records;
-  const bool is_recorded = records_names && !(changes.deleted.empty() && changes.fields.empty());
+  const bool is_recorded = !changes.deleted.empty() || !changes.fields.empty();
   for (const FoundSession& found : sessions) {
     DCHECK(found.is_device() && found.view.ns == sessions.front().view.ns);
     if (changes.if_version) TRY_VOID(CheckVersion(found.view, changes.if_version));

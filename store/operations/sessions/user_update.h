@@ -36,12 +36,11 @@ struct SessionSlice {
 
 /// Merges fields and meta into live sessions of one user, without recording a use. A timed-out
 /// device takes only the meta.
-///   records_names  whether all nodes can read the record of updated_fields.h
 ///   errors  kVersionConflict, kTooBig, and those of FitQuota. No session is changed then
 [[nodiscard]] Result<void> UpdateSessions(const SessionSpace& space,
                                           std::span<const FoundSession> sessions,
-                                          const SetSessionRequest& changes, bool records_names,
-                                          TimeMs now, WriteBatch& batch);
+                                          const SetSessionRequest& changes, TimeMs now,
+                                          WriteBatch& batch);
 
 /// Whether `changes` add to the fields and meta of any of `sessions`, in bytes.
 [[nodiscard]] bool Enlarges(const SessionSpace& space, std::span<const FoundSession> sessions,

@@ -57,13 +57,11 @@ void AppendHello(std::string& out, const Hello& hello) {
   AppendVarint(out, hello.last);
   AppendVarint(out, hello.empty ? 1 : 0);
   hello.lineage.AppendTo(out);
-  if (hello.version >= kTakeOverVersion) {
-    AppendSized(out, hello.host);
-    AppendVarint(out, hello.held_back);
-    if (hello.member != 0) {
-      AppendInt(out, hello.member);
-      AppendInt(out, hello.incarnation);
-    }
+  AppendSized(out, hello.host);
+  AppendVarint(out, hello.held_back);
+  if (hello.member != 0) {
+    AppendInt(out, hello.member);
+    AppendInt(out, hello.incarnation);
   }
   CloseMessage(out, start);
 }
@@ -82,7 +80,6 @@ Result<Hello> DecodeHello(std::string_view payload) {
   hello.port = static_cast<uint16_t>(port);
   std::string_view rest = payload.substr(payload.size() - in.left());
   TRY(hello.lineage, Lineage::Decode(rest));
-  if (hello.version < kTakeOverVersion) return hello;  // Older versions send no further fields.
   ByteReader more(rest);
   hello.host = std::string(more.Sized());
   hello.held_back = more.Varint();
@@ -168,11 +165,9 @@ Result<Heartbeat> DecodeHeartbeat(std::string_view payload) {
   Heartbeat heartbeat;
   heartbeat.newest = in.Varint();
   heartbeat.now_ms = in.Int<TimeMs>();
-  // Older builds do not send the replication lag.
-  if (in.left() > 0) heartbeat.behind_ms = static_cast<TimeMs>(std::min(in.Varint(), kBehindMaxMs));
+  heartbeat.behind_ms = static_cast<TimeMs>(std::min(in.Varint(), kBehindMaxMs));
   if (!in.ok() || heartbeat.now_ms < 0 || heartbeat.now_ms > kDeadlineMax)
     return Malformed("heartbeat");
-  if (in.left() == 0) return heartbeat;
   std::string_view rest = payload.substr(payload.size() - in.left());
   TRY(heartbeat.offsets, WallOffsets::Decode(rest));
   ByteReader tail(rest);

@@ -17,8 +17,7 @@ namespace cloakroom {
 // The messages between a primary and a replica. See PROTOCOL.md.
 
 inline constexpr uint32_t kProtocolVersion = 2;
-inline constexpr uint32_t kProtocolOldest = 1;   // the oldest version that this build speaks
-inline constexpr uint32_t kTakeOverVersion = 2;  // the first with kTakeOver
+inline constexpr uint32_t kProtocolOldest = 2;  // the oldest version that this build speaks
 
 /// The numbers are part of the protocol: never reuse one.
 enum class MessageKind : uint8_t {
@@ -84,7 +83,7 @@ struct Heartbeat {
   WallOffsets offsets{};      // wall-clock offsets that are new to the replica
   TimeMs last_backup_ms = 0;  // see LastBackup
   /// The replica's last Ack::sent_us, or 0 if the sender lacks the primary's lease. It tells the
-  /// replica by its own clock how old the heartbeat is at most. Older builds send none.
+  /// replica by its own clock how old the heartbeat is at most. Only a cluster sends it.
   std::optional<int64_t> echo_us{};
 };
 

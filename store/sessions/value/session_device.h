@@ -29,7 +29,7 @@ namespace cloakroom {
 ///               | for each update: name sized, version varint
 ///               | unless both are 0, sized together: skipped_at varint, and reused_at varint
 ///               unless
-///                 that is 0. 0.6.0 drops them as an incomplete update
+///                 that is 0.
 struct SessionDevice {
   static constexpr size_t kAddressesMax = 5;
   static constexpr size_t kSecretBytes = 16;
@@ -75,8 +75,7 @@ struct SessionDevice {
     return remembered || resumed_auth != 0 || !updates.empty() || updates_forgotten != 0 ||
            reused_at != 0;
   }
-  /// Whether a version without Feature::kRemembering would misread the session. It ignores an
-  /// extension, or takes it for a part of the binding's key.
+  /// Whether the session is remembered, or has a binding and an extension.
   [[nodiscard]] bool needs_remembering() const { return remembered || (is_bound && is_extended()); }
   /// Whether listings and the history show the binding and the addresses.
   [[nodiscard]] bool is_listed() const { return is_bound || !addresses.empty(); }

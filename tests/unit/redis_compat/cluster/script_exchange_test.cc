@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "redis_compat/script/sha1_text.h"
-#include "store/cluster/topology/features.h"
 #include "tests/support/manual_clock.h"
 
 namespace cloakroom {
@@ -39,7 +38,6 @@ class ScriptExchangeTest : public testing::Test {
     topology.nodes.resize(3);
     for (NodeId id = 1; id <= 3; ++id) {
       topology.nodes[id - 1].id = id;
-      topology.nodes[id - 1].build = kNodeBuild;
     }
     for (NodeId id = 1; id <= 3; ++id) Start(id);
     Pass(10);
@@ -198,21 +196,6 @@ TEST_F(ScriptExchangeTest, LoadedScriptsAreKeptWhenMemoryIsFull) {
   Eval(1, "last");
   Pass(100);
   EXPECT_TRUE(Has(2, text('a')) && !Has(2, text('b')) && Has(2, text('c')) && Has(2, "last"));
-}
-
-TEST_F(ScriptExchangeTest, ScriptsAreNotSharedUntilAllNodesAreUpgraded) {
-  topology.nodes[2].build = static_cast<uint32_t>(Feature::kSharedScripts) - 1;
-  for (const auto& [id, node] : nodes) node->Learn(topology, id);
-  posted = 0;
-  EXPECT_EQ(nodes[2]->Flush(), kNoJob);
-  Eval(1, "return 1");
-  EXPECT_EQ(nodes[2]->Search({NameOfScript("return 1")}), kNoJob);
-  Pass(3000);
-  EXPECT_EQ(posted, 0U);
-  topology.nodes[2].build = kNodeBuild;
-  for (const auto& [id, node] : nodes) node->Learn(topology, id);
-  Pass(10);
-  EXPECT_TRUE(Has(1, "return 1") && Has(3, "return 1"));
 }
 
 }  // namespace

@@ -8,7 +8,6 @@
 
 #include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/modules/all_modules.h"
-#include "store/cluster/topology/features.h"
 #include "tests/support/fake_cluster_control.h"
 #include "tests/support/harness.h"
 
@@ -39,7 +38,6 @@ class ShardForecastTest : public testing::Test {
     Topology& topology = cluster.known.emplace();
     for (const NodeId id : {cluster.id, NodeId{2}, NodeId{3}}) {
       topology.nodes.push_back({.id = id, .host = "n"});
-      topology.nodes.back().build = static_cast<uint32_t>(Feature::kClusterSettings);
     }
     topology.shards.push_back({.id = 0});
     h.server.control.cluster = &cluster;
@@ -126,11 +124,11 @@ TEST_F(ShardForecastTest, CrossSlotTransactionsAreCountedOnlyWithoutMultiSplit) 
 }
 
 TEST_F(ShardForecastTest, ViolationCountsAndResetsReachOtherNodes) {
-  --JoinCluster().nodes[2].build;
+  JoinCluster();
   ShardForecast other(h.server.control);
   const auto tell = [&](TimeMs now) {
     forecast.Tell(now, [&](NodeId to, std::string_view payload) {
-      EXPECT_EQ(to, 2U) << "an older node does not know the message";
+      EXPECT_NE(to, cluster.id);
       other.Receive(cluster.id, payload);
     });
   };

@@ -57,10 +57,12 @@ TEST(ClientGreetingTest, IsReadAsItWasWritten) {
                                 .no_touch = true,
                                 .has_written = true,
                                 .address = "[::1]:50412",
-                                .name = "ana"};
+                                .name = "ana",
+                                .shard = 0};
   const std::string bytes = EncodeGreeting(greeting);
   EXPECT_EQ(DecodeGreeting(bytes), greeting);
-  EXPECT_EQ(DecodeGreeting(EncodeGreeting({})), ClientGreeting());
+  EXPECT_EQ(DecodeGreeting(std::string("\1\7default\0\2\0\0\0", 14)), ClientGreeting())
+      << "0.7.0 sends version 1 while it knows no primary";
   for (size_t size = 0; size < bytes.size(); ++size)
     EXPECT_FALSE(DecodeGreeting(bytes.substr(0, size)).has_value()) << size;
   EXPECT_FALSE(DecodeGreeting(bytes + "x").has_value());
@@ -146,7 +148,6 @@ TEST_F(LoopbackTest, TheEndComesAfterTheBytes) {
 
 TEST(ClientGreetingTest, NamesTheShardAndTheLastWriteInVersion2) {
   ClientGreeting greeting;
-  EXPECT_EQ(EncodeGreeting(greeting).front(), 1) << "nodes of build 3 know no other version";
   greeting.shard = 300;
   greeting.last_write = {FirstEpochOf(300), 77, WriteLoss::kReported};
   std::string bytes = EncodeGreeting(greeting);

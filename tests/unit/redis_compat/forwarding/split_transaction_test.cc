@@ -12,7 +12,6 @@
 #include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/forwarding/transaction_plan.h"
 #include "redis_compat/modules/all_modules.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -32,7 +31,6 @@ class SplitTransactionTest : public testing::Test {
     RegisterAllModules(registry);
     for (const ShardId shard : {0U, 1U, 2U}) {
       topology.nodes.push_back({.id = shard + 1, .host = "n"});
-      topology.nodes.back().build = static_cast<uint32_t>(Feature::kClusterSettings);
       topology.shards.push_back(
           {.id = shard, .primary = shard + 1, .replicas = {{.node = shard + 1}}});
     }
@@ -193,14 +191,10 @@ TEST_F(SplitTransactionTest, ExecIsNotSplitForANewShardWithoutMultiSplit) {
   EXPECT_THAT(split->Reply(), HasSubstr("CLUSTER SET MULTI SPLIT"));
 }
 
-// A primary that runs an older version would reject its part of a split transaction.
-TEST_F(SplitTransactionTest, ExecIsNotSplitAfterWatchOrWithAnOlderNode) {
+TEST_F(SplitTransactionTest, ExecIsNotSplitAfterWatch) {
   Queue({{"INCR", "a"}, {"INCR", "b"}});
   EXPECT_EQ(Decide().way, Way::kSplit);
   EXPECT_THAT(Decide(0).error, HasSubstr("WATCH"));
-  --topology.nodes[1].build;
-  router.Learn(topology, 1);
-  EXPECT_EQ(Decide().way, Way::kRefused);
 }
 
 }  // namespace

@@ -145,14 +145,14 @@ TEST_F(RecordedRoutesTest, CrossShardCommandsMatchTheirRecordedRoutes) {
   for (const std::string request : {"DBSIZE", "KEYS *", "RANDOMKEY", "FLUSHDB", "FLUSHALL",
                                     "SESSION.REVOKEALL web", "SESSION.STATS", "SESSION.STATS web",
                                     "SESSION.POLICY web", "SESSION.NAMESPACES", "USER.COUNT web"})
-    Record(request, keys + faults + ", dedicated, moved, transit, build7");
+    Record(request, keys + faults + ", dedicated, moved, transit");
   Record("SESSION.ANON web", "one, three, aware, reader");
   Record("SESSION.POLICY web", "differs");
   Record("SESSION.STATS web", "transits");
 
   const std::string users =
       "one, three, aware, reader, history, one scattered, scattered, scattered aware, "
-      "scattered build7, scattered build8, scattered error, scattered errors, scattered down, "
+      "scattered error, scattered errors, scattered down, "
       "scattered moved, scattered transit, scattered broken, scattered primary forwarded, error, "
       "down";
   for (const std::string request :

@@ -20,7 +20,6 @@
 #include "redis_compat/resp/reply_reader.h"
 #include "redis_compat/server/server.h"
 #include "redis_compat/server/server_setup.h"
-#include "store/cluster/topology/features.h"
 #include "tests/support/fake_cluster_control.h"
 #include "tests/support/fake_process.h"
 #include "tests/support/manual_clock.h"
@@ -35,7 +34,6 @@ namespace cloakroom {
 ///     one          one shard instead of three
 ///     dedicated    a fourth shard, which has the friend slots
 ///     scattered    the namespace "web" is scattered; `history`: only its ended sessions are
-///     build7       one node has an older build; also `build8`
 ///     split        CLUSTER SET MULTI SPLIT
 ///     primary      the node is the primary of shard 0, and executes that shard's part itself
 ///     aware        the client has come through cluster-client-port
@@ -116,18 +114,17 @@ class ScriptedCluster {
     const ShardId shards = Has("one") ? 1 : Has("dedicated") ? 4 : 3;
     for (ShardId shard = 0; shard < shards; ++shard) {
       const NodeId node = shard + 1;
-      topology.nodes.push_back({.id = node, .host = "n", .build = kNodeBuild});
+      topology.nodes.push_back({.id = node, .host = "n"});
       topology.nodes.back().cluster_client_port = static_cast<uint16_t>(7000 + shard);
       topology.shards.push_back({.id = shard, .primary = node, .replicas = {{.node = node}}});
       control_.heard[node].since_contact_ms = Has("down") && shard == 2 ? 9000 : 0;
     }
     control_.id = Has("primary") ? 1 : 9;
-    topology.nodes.push_back({.id = 9, .host = "n", .build = kNodeBuild});
+    topology.nodes.push_back({.id = 9, .host = "n"});
     topology.shards[0].replicas.push_back({.node = 9});
     topology.slots = {{0, 5460, 0}, {5461, 10922, 1}, {10923, 16383, 2}};
     if (Has("one")) topology.slots = {{0, 16383, 0}};
     if (Has("dedicated")) topology.friend_slots = {{0, 16383, 3}};
-    if (Has("build7") || Has("build8")) topology.nodes.back().build = Has("build7") ? 7 : 8;
     if (Has("scattered")) topology.settings[NamespaceSetting(kScatteredSetting, "web")] = "yes";
     if (Has("history"))
       topology.settings[NamespaceSetting(kScatteredHistorySetting, "web")] = "yes";

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "store/cluster/failover/shard_plan.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
 #include "tests/unit/store/merge/two_shards.h"
 
@@ -24,7 +23,6 @@ Topology WithStandbys(Topology topology) {
                               .link_port = 1,
                               .delayed = true,
                               .standby = true});
-  for (TopologyNode& node : topology.nodes) node.build = kNodeBuild;
   return topology;
 }
 Topology Unmoved() { return WithStandbys(TwoShards(5, 200)); }

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "store/base/check.h"
-#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/topology_document.h"
 
 namespace cloakroom {
@@ -15,11 +14,8 @@ inline Topology TwoShards(uint64_t version, uint16_t border) {
   Topology topology{.cluster = 0xc1, .version = version, .author = 1, .list = 1};
   topology.voters = topology.voters_before = {1};
   for (const NodeId id : {1U, 2U, 3U})
-    topology.nodes.push_back({.id = id,
-                              .host = "node",
-                              .port = static_cast<uint16_t>(id),
-                              .link_port = 1,
-                              .build = kNodeBuild});
+    topology.nodes.push_back(
+        {.id = id, .host = "node", .port = static_cast<uint16_t>(id), .link_port = 1});
   for (const ShardId id : {0U, 1U})
     topology.shards.push_back({.id = id,
                                .epoch = FirstEpochOf(id),

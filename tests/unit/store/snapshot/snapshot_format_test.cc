@@ -76,7 +76,7 @@ TEST(ImageFormatTest, EveryFlippedBitOfAHeaderIsFound) {
     EXPECT_FALSE(DecodeSnapshotHeader(good.substr(0, size)).has_value());
 }
 
-// An older build must not take a newer one's image for a damaged one, whatever else has changed.
+// A later release's image must not pass for a damaged one, whatever else has changed.
 TEST(ImageFormatTest, ANewerFormatIsRefusedByName) {
   std::string newer = EncodeSnapshotHeader(ExampleHeader());
   newer.insert(newer.size() - 4, "what we know nothing of");

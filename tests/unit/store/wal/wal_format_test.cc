@@ -59,7 +59,7 @@ TEST(WalFormatTest, EveryFlippedBitOfAHeaderIsFound) {
     EXPECT_FALSE(DecodeWalHeader(good.substr(0, size)).has_value());
 }
 
-// An older build must not take a newer one's log for a damaged one, whatever else has changed.
+// A later release's log must not pass for a damaged one, whatever else has changed.
 TEST(WalFormatTest, ANewerFormatIsRefusedByName) {
   std::string newer = EncodeWalHeader({.history = ExampleHistory(), .first = 7});
   newer.insert(newer.size() - 4, "what we know nothing of");

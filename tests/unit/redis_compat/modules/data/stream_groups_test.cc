@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "redis_compat/modules/all_modules.h"
-#include "store/cluster/topology/features.h"
 #include "store/collections/stream_type.h"
 #include "tests/support/harness.h"
 
@@ -127,14 +126,6 @@ TEST_F(GroupCommandsTest, ConsumersDoNotAbortTransactionsThatWatchTheStream) {
 TEST_F(GroupCommandsTest, OptionsAndNamesAreNotMistakenForKeys) {
   EXPECT_EQ(Run("COMMAND GETKEYS XREADGROUP NOACK GROUP streams block COUNT 1 STREAMS a b > >"),
             "a b");
-}
-
-TEST_F(GroupCommandsTest, GroupsNeedTheNodeBuildOfTheirFeature) {
-  EXPECT_EQ(Feature{kGroupsSince.node_build}, Feature::kConsumerGroups);
-  Run("XADD s 1 f v");
-  EXPECT_FALSE(h.shard.keys().UsedGroups());
-  Run("XGROUP CREATE s g 0");
-  EXPECT_TRUE(h.shard.keys().UsedGroups());
 }
 
 }  // namespace

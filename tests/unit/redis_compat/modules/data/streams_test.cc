@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "redis_compat/modules/all_modules.h"
-#include "store/cluster/topology/features.h"
 #include "store/collections/stream_value.h"
 #include "store/collections/value_types.h"
 #include "store/operations/data/stream.h"
@@ -74,11 +73,6 @@ TEST_F(StreamCommandsTest, SnapshotRejectsATruncatedSmallStream) {
   for (size_t size = 0; size <= value.size(); ++size)
     EXPECT_EQ(TypeOf(ValueType::kStream).IsWellFormed(Encoding::kPlain, value.substr(0, size)),
               size == value.size());
-}
-
-TEST_F(StreamCommandsTest, CollectionTypesNeedTheNodeBuildOfTheirFeature) {
-  EXPECT_EQ(Feature{TypeOf(ValueType::kList).since().node_build}, Feature::kSequences);
-  EXPECT_EQ(Feature{TypeOf(ValueType::kStream).since().node_build}, Feature::kStreams);
 }
 
 }  // namespace

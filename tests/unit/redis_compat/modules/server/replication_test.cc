@@ -13,14 +13,13 @@ using ArgList = std::vector<std::string>;
 
 class ReplicationFamilyTest : public testing::Test {
  protected:
-  void AddReplica(uint16_t port, bool online, bool can_take_over) {
+  void AddReplica(uint16_t port, bool online) {
     h.server.replicated.replicas.push_back({.host = "10.0.0.2",
                                             .port = port,
                                             .online = online,
                                             .waits = false,
                                             .applied = 1,
-                                            .since_contact_s = 0,
-                                            .can_take_over = can_take_over});
+                                            .since_contact_s = 0});
   }
   Harness h{{RegisterReplication, RegisterTransactions}};
 };
@@ -29,8 +28,8 @@ class ReplicationFamilyTest : public testing::Test {
 TEST_F(ReplicationFamilyTest, AnImpossibleFailoverGetsTheErrorOfRedis) {
   EXPECT_EQ(h.Run("FAILOVER", "ABORT"), "-ERR No failover in progress.\r\n");
   EXPECT_EQ(h.Run("FAILOVER", "FORCE"), "-ERR FAILOVER requires connected replicas.\r\n");
-  AddReplica(7001, true, true);
-  AddReplica(7002, false, true);
+  AddReplica(7001, true);
+  AddReplica(7002, false);
   for (const auto& words :
        {ArgList{"FAILOVER", "TO", "10.0.0.2"}, ArgList{"FAILOVER", "TIMEOUT"},
         ArgList{"FAILOVER", "ABORT", "TIMEOUT", "5"},
@@ -82,7 +81,7 @@ TEST_F(ReplicationFamilyTest, ReplicaOfRestartsAReplicationThatHasStopped) {
 
 // Valkey's Sentinel sends these in transactions.
 TEST_F(ReplicationFamilyTest, RolesChangeWithinATransaction) {
-  AddReplica(7001, true, true);
+  AddReplica(7001, true);
   for (const auto& words : {ArgList{"MULTI"}, ArgList{"FAILOVER"}, ArgList{"FAILOVER", "ABORT"},
                             ArgList{"SLAVEOF", "10.0.0.2", "7001"}})
     h.Run(words);
@@ -92,7 +91,7 @@ TEST_F(ReplicationFamilyTest, RolesChangeWithinATransaction) {
 }
 
 TEST_F(ReplicationFamilyTest, FailoverBeginsOnceAndIsAborted) {
-  AddReplica(7001, true, true);
+  AddReplica(7001, true);
   EXPECT_EQ(h.Run("FAILOVER", "TO", "10.0.0.2", "7001", "FORCE", "TIMEOUT", "500"), "+OK\r\n");
   ASSERT_EQ(h.server.failovers.size(), 1U);
   EXPECT_EQ(h.server.failovers[0].target, (PeerAddress{"10.0.0.2", 7001}));
@@ -101,16 +100,6 @@ TEST_F(ReplicationFamilyTest, FailoverBeginsOnceAndIsAborted) {
   EXPECT_EQ(h.Run("FAILOVER"), "-ERR FAILOVER already in progress.\r\n");
   EXPECT_EQ(h.Run("REPLICAOF", "NO", "ONE"), "-ERR REPLICAOF not allowed while failing over.\r\n");
   EXPECT_EQ(h.Run("FAILOVER", "ABORT"), "+OK\r\n");
-  EXPECT_EQ(h.Run("FAILOVER"), "+OK\r\n");
-}
-
-// An older server would ignore the request, and the primary would wait in vain.
-TEST_F(ReplicationFamilyTest, AReplicaOfAnOlderVersionIsNoTarget) {
-  AddReplica(7001, true, false);
-  for (const auto& words : {ArgList{"FAILOVER"}, ArgList{"FAILOVER", "TO", "10.0.0.2", "7001"}})
-    EXPECT_EQ(h.Run(words),
-              "-ERR FAILOVER needs a replica whose version supports it: upgrade it first\r\n");
-  AddReplica(7002, true, true);
   EXPECT_EQ(h.Run("FAILOVER"), "+OK\r\n");
 }
 

@@ -180,19 +180,6 @@ TEST_F(LeaseTest, APrimaryAsksForTheTopologyForWhichItIsRefused) {
   EXPECT_GT(refreshed, 0);
 }
 
-// Primaries of older builds ask for it before a long command.
-TEST_F(LeaseTest, ALongGrantHoldsUntilAShorterOneReplacesIt) {
-  const ShardMessage question{
-      .run = 101, .version = 1, .shards = {{.id = 0, .epoch = 5, .span_ms = 5000}}};
-  ASSERT_TRUE(voters[0]->Answer(question, topology).shards[0].yes);
-  Pass(3000);
-  EXPECT_EQ(voters[0]->QuietMs(0), 0);
-  EXPECT_FALSE(Grants(102, 5));
-  EXPECT_TRUE(Grants(101, 5));
-  Pass(LeaseVoter::kGrantMs);
-  EXPECT_TRUE(Grants(102, 5));
-}
-
 TEST_F(LeaseTest, ANoticeNeedsNoEpochUntilTheFirstGrant) {
   LeaseVoter& voter = *voters[0];
   const uint64_t run = topology.shards[0].run;

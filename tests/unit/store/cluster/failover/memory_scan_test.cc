@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-// Node 2 asks. Of the primaries, node 1 answers, and node 3 is of an older build.
+// Node 2 asks. Of the primaries, node 1 answers, and node 3 is silent.
 TEST(MemorySurveyTest, OnlyFreshAnswersCountAndSilentPrimariesAreLeftOut) {
   ManualClock clock;
   Topology topology = ClusterTopology();

@@ -15,7 +15,6 @@
 #include "store/cluster/failover/placement_warnings.h"
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/failover/votes.h"
-#include "store/cluster/topology/features.h"
 #include "tests/support/seeded_random.h"
 
 namespace cloakroom {
@@ -33,11 +32,8 @@ class ModelCluster {
   /// Has a node join. The first one founds the cluster.
   NodeId Join(std::string host, std::string zone = {}) {
     const NodeId id = random.Next() | 1;
-    EXPECT_TRUE(EnterNode(topology, {.id = id,
-                                     .host = std::move(host),
-                                     .link_port = 7000,
-                                     .build = kNodeBuild,
-                                     .zone = std::move(zone)}));
+    EXPECT_TRUE(EnterNode(
+        topology, {.id = id, .host = std::move(host), .link_port = 7000, .zone = std::move(zone)}));
     if (topology.nodes.size() > 1) return id;
     topology.voters = topology.voters_before = {id};
     topology.shards = {

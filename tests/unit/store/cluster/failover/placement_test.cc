@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "store/cluster/failover/placement_warnings.h"
-#include "store/cluster/topology/features.h"
 #include "tests/support/seeds.h"
 #include "tests/unit/store/cluster/failover/cluster_topology.h"
 #include "tests/unit/store/cluster/failover/model_cluster.h"
@@ -66,31 +65,16 @@ TEST(PlacementTest, NoReplicaIsRiskedWhileANodeIsSilent) {
   EXPECT_EQ(cluster.risks, 1U);
 }
 
-TEST(PlacementTest, OlderBuildsAndStoppedMovesHoldRepairsBack) {
+TEST(PlacementTest, StoppedMovesHoldRepairsBack) {
   ModelCluster cluster;
   cluster.Grow("aaaaaa");
   Rehost(cluster, "aabccb");
-  cluster.topology.nodes[0].build = 3;
-  EXPECT_EQ(cluster.Settle(), 0U);
-  EXPECT_THAT(cluster.Warnings(),
-              testing::Contains(HasSubstr("upgrade all nodes to this version")));
-  cluster.topology.nodes[0].build = kNodeBuild;
   cluster.topology.settings[std::string(kMovesSetting)] = "no";
   cluster.Settle();
   EXPECT_THAT(cluster.Warnings(), ElementsAre(HasSubstr("Run `cluster rebalance`")));
   cluster.topology.settings.erase(std::string(kMovesSetting));
   cluster.Settle();
   EXPECT_EQ(cluster.Text(), "ab ac bc");
-}
-
-TEST(PlacementTest, APrimaryPlacesFreeNodesIfAnOlderVoterDecides) {
-  ModelCluster cluster;
-  cluster.Grow("a");
-  const NodeId free = cluster.Join("b");
-  PlanState state;
-  ASSERT_TRUE(PlaceFreeNode(
-      cluster.topology, [](NodeId) { return TimeMs{0}; }, state));
-  EXPECT_EQ(cluster.node(free).shard, 0U);
 }
 
 TEST(PlacementTest, ANewNodeTakesThePlaceAndTheVoteOfALostOne) {
@@ -168,7 +152,7 @@ TEST(PlacementTest, OneCrowdedShardOfAThousandIsFound) {
     TopologyShard& shard = topology.shards.emplace_back(TopologyShard{.id = id});
     for (const NodeId node : {2 * id + 1, 2 * id + 2}) {
       const std::string host = id == 40 ? "crowded" : std::to_string(node);
-      topology.nodes.push_back({.id = node, .host = host, .build = kNodeBuild});
+      topology.nodes.push_back({.id = node, .host = host});
       shard.replicas.push_back({.node = node, .in_sync = true});
       shard.primary = node;
     }

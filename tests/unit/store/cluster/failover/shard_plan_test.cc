@@ -33,16 +33,11 @@ TEST_F(ShardPlanTest, SilentNodesDoNotCount) {
   EXPECT_EQ(Shards(), 1U);
 }
 
-TEST_F(ShardPlanTest, AnOldNodeKeepsTheClusterAtOneShard) {
-  cluster.node(cluster.Join("d")).build = 0;
-  EXPECT_EQ(Shards(), 1U);
-}
-
 TEST_F(ShardPlanTest, PeopleLimitTheShards) {
   cluster.Grow("def");
   topology.settings = ShardRules::SettingsOf(1, 1);
   EXPECT_EQ(Shards(), 1U);
-  topology.settings.clear();  // as an older build has founded it
+  topology.settings.clear();  // a stored topology may have none
   EXPECT_EQ(Shards(), 1U);
 }
 

@@ -57,7 +57,7 @@ TEST_F(NamesakesTest, TheProcessAtTheAddressOfTheTopologyComesFirst) {
   clock.Advance(1000);
   const auto copy = namesakes.Admit(kOther, 8, elsewhere, false).value();
   EXPECT_TRUE(namesakes.Admit(kOther, 7, home, true).has_value());
-  EXPECT_TRUE(copy->is_displaced);
+  EXPECT_NE(copy->dismissal, "");
 }
 
 TEST_F(NamesakesTest, WhoFindsItsOwnIdAtHomeIsTheSecond) {

@@ -18,7 +18,8 @@ const LinkHello kHello{.use = LinkUse::kReplication,
                        .run = 0x2222,
                        .expected = 0x3333,
                        .address = {"10.0.0.2", 7100},
-                       .cluster = 0x4444};
+                       .cluster = 0x4444,
+                       .build = 14};
 
 /// A greeting as a newer build would send it, with more at its end.
 std::string Longer(std::string greeting) {
@@ -31,7 +32,7 @@ std::string Longer(std::string greeting) {
 TEST(LinkGreetingTest, TheBytesAreThoseOfTheProtocol) {
   EXPECT_EQ(HexText(EncodeLinkHello(kHello)),
             "434c4b4c"
-            "3400"
+            "3800"
             "0101"
             "02"
             "1111000000000000"
@@ -39,14 +40,17 @@ TEST(LinkGreetingTest, TheBytesAreThoseOfTheProtocol) {
             "3333000000000000"
             "bc1b"
             "0831302e302e302e32"
-            "4444000000000000");
-  EXPECT_EQ(HexText(EncodeLinkAnswer({.node = 0x3333, .run = 0x4444, .refusal = "no"})),
-            "434c4b4c"
-            "1b00"
-            "0101"
-            "3333000000000000"
             "4444000000000000"
-            "026e6f");
+            "0e000000");
+  EXPECT_EQ(
+      HexText(EncodeLinkAnswer({.node = 0x3333, .run = 0x4444, .refusal = "no", .build = 14})),
+      "434c4b4c"
+      "1f00"
+      "0101"
+      "3333000000000000"
+      "4444000000000000"
+      "026e6f"
+      "0e000000");
 }
 
 TEST(LinkGreetingTest, WhatWasSentIsRead) {

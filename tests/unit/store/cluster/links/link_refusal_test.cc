@@ -12,6 +12,7 @@
 
 #include "store/base/coding.h"
 #include "store/cluster/links/node_links.h"
+#include "store/cluster/topology/features.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/sim_network.h"
@@ -106,6 +107,55 @@ TEST_F(LinkRefusalTest, APeerThatDoesNotFitIsToldWhy) {
   hello = kGood;
   hello.version = 9;
   EXPECT_EQ(AnswerTo(EncodeLinkHello(hello)).refusal, "") << "a newer build that speaks ours too";
+}
+
+/// A greeting as 0.7.0 and earlier releases send it.
+std::string WithoutBuild(const LinkHello& hello) {
+  std::string bytes = EncodeLinkHello(hello);
+  bytes.resize(bytes.size() - sizeof hello.build);
+  StoreInt(bytes.data() + 4, static_cast<uint16_t>(bytes.size()));
+  return bytes;
+}
+
+Topology ListingPeerWith(uint32_t build) {
+  Topology topology;
+  topology.nodes = {{.id = kGood.node, .host = "127.0.0.1", .port = 6380, .link_port = 7200}};
+  topology.nodes[0].build = build;
+  return topology;
+}
+
+constexpr std::string_view kTooOld = "The node at 127.0.0.1:6380 runs a version before 0.7.0";
+
+TEST_F(LinkRefusalTest, APeerThatNamesNoBuildIsJudgedByItsEntry) {
+  links.Learn(ListingPeerWith(kOldestNodeBuild));
+  EXPECT_EQ(AnswerTo(WithoutBuild(kGood)).refusal, "");
+  links.Learn(ListingPeerWith(kOldestNodeBuild - 1));
+  EXPECT_THAT(AnswerTo(WithoutBuild(kGood)).refusal, HasSubstr(kTooOld));
+  EXPECT_THAT(links.builds().Refusals(), ElementsAre(HasSubstr(kTooOld)));
+}
+
+TEST_F(LinkRefusalTest, ANamedBuildOverridesAnOutdatedEntry) {
+  links.Learn(ListingPeerWith(3));
+  EXPECT_EQ(AnswerTo(EncodeLinkHello(kGood)).refusal, "");
+  EXPECT_THAT(links.builds().Refusals(), IsEmpty());
+  LinkHello old = kGood;
+  old.node = 7;
+  old.build = kOldestNodeBuild - 1;
+  EXPECT_THAT(AnswerTo(EncodeLinkHello(old)).refusal, HasSubstr("runs a version before"));
+}
+
+TEST_F(LinkRefusalTest, AnOldNodeIsDisconnectedWhenItProposesToJoin) {
+  const SimPeerPtr peer = network.Connect(kPort);
+  peer->Send(WithoutBuild(kGood));
+  network.Settle();
+  EXPECT_TRUE(links.builds().CheckSender(kGood.node, ListingPeerWith(kOldestNodeBuild)));
+  EXPECT_FALSE(links.builds().CheckSender(kGood.node, ListingPeerWith(kOldestNodeBuild - 1)));
+  peer->Send(std::string("\5\0\0\0\1hello", 10));
+  network.Settle();
+  EXPECT_THAT(received, IsEmpty());
+  EXPECT_THAT(AnswerTo(WithoutBuild(kGood)).refusal, HasSubstr(kTooOld));
+  network.Pass(5000);
+  EXPECT_THAT(links.builds().Refusals(), IsEmpty());
 }
 
 // Each byte may come alone, and the first message right behind the greeting.

@@ -92,8 +92,7 @@ class SessionTransitsTest : public TwoPrimariesTest {
     const SessionHandle handle =
         b.rpc.sessions().Find(KeyOfToken(new_id), b.shard.now()).view.handle();
     const RowKey row = PendingEviction::KeyOfLocalLogin(KeyOfToken(new_id));
-    if (const auto pending = at_b.checks.PendingEvictionOf(1))
-      pending->Put(b.rpc.keys(), row, batch);
+    at_b.checks.PendingEvictionOf(1).Put(b.rpc.keys(), row, batch);
     b.shard.Commit(batch);
     return at_b.checks.EvictAfter(
         1, row, [handle] { return std::optional(Result<SessionHandle>(handle)); });
@@ -355,14 +354,6 @@ TEST_F(SessionTransitsTest, EvictionContinuesWhenTheChecksOfLoginsEnd) {
   EXPECT_TRUE(b.rpc.woken.contains(1));
   RunFor(10);
   EXPECT_TRUE(evictions->outcome && *evictions->outcome);
-}
-
-TEST_F(SessionTransitsTest, EvictionIsNotRecordedWhileANodeIsTooOld) {
-  topology.nodes[0].build = 9;
-  LogInAndEvict();
-  EXPECT_EQ(PendingEvictions(), 0U);
-  RunFor(10);
-  EXPECT_FALSE(Lives(a, old_id));
 }
 
 TEST_F(SessionTransitsTest, LoginDoesNotEvictASessionThatMovedAfterBeingCounted) {

@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "store/cluster/topology/features.h"
 #include "tests/support/manual_clock.h"
 
 namespace cloakroom {
@@ -14,7 +13,6 @@ class DiskReportsTest : public testing::Test {
     topology.voters = {1, 2, 3};
     for (const NodeId id : topology.voters) {
       topology.nodes.emplace_back().id = id;
-      topology.nodes.back().build = kNodeBuild;
     }
   }
   bool MayTakeOverAfter(TimeMs wait_ms) {
@@ -53,14 +51,6 @@ TEST_F(DiskReportsTest, HandoverDoesNotStartIfItWouldTimeOut) {
   EXPECT_FALSE(MayTakeOverAfter(60'000));
   primary.Update(topology, {DiskState::kFull}, 0);
   EXPECT_FALSE(primary.MayTakeOver(topology, 2));
-}
-
-TEST_F(DiskReportsTest, OlderNodeDisablesDiskReportsAndDelaysHandover) {
-  topology.nodes.back().build = 7;
-  replica.Update(topology, {DiskState::kOk, 1500}, 0);
-  EXPECT_EQ(sent, 0U);
-  EXPECT_FALSE(MayTakeOverAfter(7900));
-  EXPECT_TRUE(MayTakeOverAfter(8000));
 }
 
 }  // namespace

@@ -7,7 +7,6 @@
 
 #include "store/cluster/failover/shard_message.h"
 #include "store/cluster/links/node_links.h"
-#include "store/cluster/topology/features.h"
 #include "tests/support/sim_side_loop.h"
 
 namespace cloakroom {
@@ -16,12 +15,11 @@ namespace {
 /// Node 1 is a primary with a watchdog, and node 2 is a voter.
 class WatchdogTest : public testing::Test {
  protected:
-  void Start(uint32_t voter_build) {
+  void Start() {
     network.all_loopback = true;
     ASSERT_TRUE(links.Start());
     Topology topology;
     topology.nodes = {{.id = 2, .host = "127.0.0.2", .link_port = links.port()}};
-    topology.nodes[0].build = voter_build;
     topology.voters = {2};
     topology.shards = {{.id = 0, .epoch = 5, .primary = 1, .run = 101, .replicas = {{.node = 1}}}};
     watchdog.Configure(topology, {.node = 1, .run = 1, .cluster = 1}, 101);
@@ -64,7 +62,7 @@ class WatchdogTest : public testing::Test {
 };
 
 TEST_F(WatchdogTest, WatchdogSendsNothingWhileTheEventLoopRuns) {
-  Start(kNodeBuild);
+  Start();
   const uint64_t traffic = network.hash();
   Pass(5000);
   EXPECT_EQ(network.hash(), traffic);
@@ -73,7 +71,7 @@ TEST_F(WatchdogTest, WatchdogSendsNothingWhileTheEventLoopRuns) {
 // A node must remember the request that stalled it, because even the requests of its own clients
 // may reach it through a forwarding channel.
 TEST_F(WatchdogTest, WatchdogTemporarilyRemembersTheRequestThatCausedAStall) {
-  Start(kNodeBuild);
+  Start();
   watchdog.SetRunningRequest("KEYS *\r\n");
   Stall(1000);
   ASSERT_FALSE(received.empty());
@@ -82,17 +80,6 @@ TEST_F(WatchdogTest, WatchdogTemporarilyRemembersTheRequestThatCausedAStall) {
   EXPECT_FALSE(watchdog.IsSuspect("GET k\r\n"));
   Pass(8000);
   EXPECT_FALSE(watchdog.IsSuspect("KEYS *\r\n"));
-}
-
-TEST_F(WatchdogTest, WatchdogAsksAnOlderNodeForOneLongLeasePerStall) {
-  Start(7);
-  for (size_t stalls = 1; stalls <= 2; ++stalls) {
-    Stall(2000);
-    ASSERT_EQ(received.size(), stalls);
-    EXPECT_EQ(received.back().kind, NodeMessageKind::kLease);
-    EXPECT_GE(received.back().shards.at(0).span_ms, 5000);
-    EXPECT_TRUE(links.links().empty()) << "its messages would go to the watchdog";
-  }
 }
 
 }  // namespace

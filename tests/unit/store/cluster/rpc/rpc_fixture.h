@@ -6,7 +6,6 @@
 #include <optional>
 
 #include "store/cluster/rpc/remote_calls.h"
-#include "store/cluster/topology/features.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
 
@@ -24,7 +23,7 @@ class TwoPrimariesTest : public testing::Test {
       for (uint32_t slot = first; slot <= last; ++slot) own.set(slot);
       test.topology.slots.push_back({first, last, id});
       test.topology.shards.push_back({.id = id, .primary = node});
-      test.topology.nodes.emplace_back().build = kNodeBuild;
+      test.topology.nodes.emplace_back();
       shard.keys().SetOwnSlots(&own, &held);
       shard.BeginIteration();
       rpc.shard_id = id;

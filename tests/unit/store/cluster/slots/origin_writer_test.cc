@@ -52,15 +52,6 @@ TEST_F(OriginWriterTest, ATransferIsNamedWhileItIsWhole) {
   EXPECT_EQ(Written(), TwoShards(1, 200));
 }
 
-TEST_F(OriginWriterTest, ThereIsNoOriginBesideAnOlderNode) {
-  Topology mixed = TwoShards(2, 200);
-  mixed.nodes[2].build = 3;
-  EXPECT_FALSE(Write(mixed));
-  Write(TwoShards(1, 200));
-  Write(mixed);
-  EXPECT_EQ(shard.keys().origin(), "");
-}
-
 // Otherwise a later merge would leave out what was written to the slots of other shards.
 TEST_F(OriginWriterTest, AChangeOutsideOfAClusterRemovesTheOrigin) {
   Write(TwoShards(1, 200));

@@ -102,7 +102,7 @@ TEST_F(SlotHandoverTest, SlotHandoverWaitsWhileTheTargetIsPaused) {
 }
 
 // The receiver's data changes just as it gets the last message. The answer to that message must not
-// let the slots change owner, even if the sender or the receiver is of an older build.
+// let the slots change owner, even if it calls the message safe.
 TEST_F(SlotHandoverTest, SlotHandoverNeverFollowsARequestToStartOver) {
   uint64_t last = 0;
   after_delivery = [&](const SlotsMessage& message) {

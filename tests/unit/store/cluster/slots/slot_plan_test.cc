@@ -8,7 +8,6 @@
 #include <optional>
 
 #include "store/cluster/failover/shard_plan.h"
-#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -21,8 +20,7 @@ class SlotPlanTest : public testing::Test {
   void AddShard(uint32_t memory_mib = 0) {
     const ShardId id = topology.shards.empty() ? 0 : topology.shards.back().id + 1;
     const NodeId node = id + 1;
-    topology.nodes.push_back(
-        {.id = node, .host = "n", .build = kNodeBuild, .memory_mib = memory_mib});
+    topology.nodes.push_back({.id = node, .host = "n", .memory_mib = memory_mib});
     topology.shards.push_back(
         {.id = id, .primary = node, .replicas = {{.node = node, .in_sync = true}}});
     if (topology.slots.empty()) topology.slots = {{0, kSlotCount - 1, id}};

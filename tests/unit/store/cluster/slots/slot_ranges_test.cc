@@ -24,7 +24,7 @@ constexpr size_t kRangesOfAShard = 10;
 
 class MovingCluster {
  public:
-  explicit MovingCluster(uint64_t seed, uint32_t build = kNodeBuild) : random(seed), build_(build) {
+  explicit MovingCluster(uint64_t seed) : random(seed) {
     topology.settings = ShardRules::SettingsOf(0, 0);
     AddShard();
     topology.slots = {{0, kSlotCount - 1, 0}};
@@ -32,7 +32,7 @@ class MovingCluster {
 
   void AddShard(Weight weight = kWeightOne) {
     const auto id = static_cast<ShardId>(topology.nodes.size());
-    topology.nodes.push_back({.id = id + 1, .host = "n", .build = build_});
+    topology.nodes.push_back({.id = id + 1, .host = "n"});
     topology.shards.push_back(
         {.id = id, .replicas = {{.node = id + 1, .in_sync = true}}, .weight = weight});
   }
@@ -86,7 +86,6 @@ class MovingCluster {
   Topology topology;
 
  private:
-  uint32_t build_;
   uint32_t moved_ = 0;
 };
 
@@ -161,30 +160,6 @@ TEST(SlotRangesTest, FriendSlotsStayInFewRangesAsShardsAreAdded) {
   EXPECT_LE(cluster.ranges(), kRangesOfAShard * 6);
 }
 
-// Nodes of build 6 place slots by the hash ring, so all nodes do until the last one is upgraded.
-TEST(SlotRangesTest, UpgradeMovesNoSlotsAndLaterRebalancingMergesRanges) {
-  MovingCluster cluster(1, 6);
-  cluster.AddShard();
-  cluster.AddShard();
-  cluster.topology.nodes[0].build = kNodeBuild;
-  SlotMap by_ring = OwnersOf(cluster.topology.slots);
-  by_ring.Apply(*RebalancePlan(by_ring, EqualShards(3)));
-  cluster.Level();
-  EXPECT_TRUE(OwnersOf(cluster.topology.slots) == by_ring);
-  const size_t before = cluster.ranges();
-  EXPECT_GT(before, 400U);
-  for (TopologyNode& node : cluster.topology.nodes) {
-    node.build = kNodeBuild;
-    cluster.Step(10);
-    EXPECT_EQ(cluster.Level(), 0U);
-    EXPECT_TRUE(OwnersOf(cluster.topology.slots) == by_ring);
-  }
-  cluster.AddShard();
-  cluster.topology.nodes.back().build = kNodeBuild;
-  cluster.LevelWithFewestMoves();
-  EXPECT_LT(cluster.ranges(), before);
-}
-
 // Shards replan before each transfer and in any order, but must end with the forecast slots. With
 // range placement, only the number of slots per shard is independent of the order.
 TEST(SlotPlacementTest, AddedShardsGetExactlyTheForecastSlots) {
@@ -233,31 +208,6 @@ TEST(SlotPlacementTest, ChangingThePlacementModeMovesNoExtraSlots) {
     cluster.Place(kPlaceByDenseRing);
     EXPECT_TRUE(ForecastGrowth(cluster.topology, 0).slots == cluster.topology.slots);
   }
-}
-
-TEST(SlotPlacementTest, UpgradeDuringARebalanceKeepsThePlacementMode) {
-  for (const uint32_t build : {3U, 7U}) {
-    MovingCluster cluster(1, build);
-    const Topology forecast = ForecastGrowth(cluster.topology, 2);
-    cluster.AddShard();
-    cluster.AddShard();
-    for (TopologyNode node : std::vector(cluster.topology.nodes)) {
-      cluster.Step(3);
-      node.build = kNodeBuild;
-      EXPECT_TRUE(EnterNode(cluster.topology, node));
-      EXPECT_EQ(SlotPlacementOf(cluster.topology).virtual_nodes, build == 7 ? 0U : 256U);
-    }
-    cluster.Level();
-    EXPECT_TRUE(cluster.topology.slots == forecast.slots);
-  }
-}
-
-TEST(SlotPlacementTest, RingPlacementTakesEffectOnlyAfterAllNodesAreUpgraded) {
-  MovingCluster cluster(1, 7);
-  cluster.Place(kPlaceByRing);
-  EXPECT_EQ(SlotPlacementOf(cluster.topology).name(), "ranges");
-  cluster.topology.nodes[0].build = kNodeBuild;
-  EXPECT_EQ(RingOf(cluster.topology).nodes().size(), 8U);
 }
 
 TEST(SlotPlacementTest, SlotRangesOfGrowingClustersStayBoundedInNumber) {

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "store/cluster/topology/features.h"
 #include "tests/support/manual_clock.h"
 #include "tests/unit/store/cluster/failover/cluster_topology.h"
 
@@ -23,13 +22,6 @@ class HeartbeatsTest : public testing::Test {
   Heartbeats voter{clock, 1};
   Heartbeats node{clock, 4};
 };
-
-TEST_F(HeartbeatsTest, HeartbeatsUseAFullMeshWhileAnyNodeIsOlder) {
-  for (TopologyNode& each : topology.nodes) each.build = kNodeBuild;
-  EXPECT_FALSE(IsFullMesh(topology));
-  topology.nodes.back().build = 7;
-  EXPECT_TRUE(IsFullMesh(topology));
-}
 
 TEST_F(HeartbeatsTest, HeartbeatReportsDoNotAgeWhileTheReceiverIsStalled) {
   voter.RecordContact(6);

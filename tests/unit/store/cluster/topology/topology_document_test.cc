@@ -27,7 +27,7 @@ TEST(TopologyDocumentTest, ACutOffOneIsRefused) {
     EXPECT_FALSE(DecodeTopology(bytes.substr(0, size)).has_value()) << size;
 }
 
-// An older build may change a document without losing what a newer one has added.
+// A node may change a document without losing what the next release has added.
 TEST(TopologyDocumentTest, LaterFieldsSurviveAChange) {
   Topology newer = ExampleTopology();
   newer.later = "more";

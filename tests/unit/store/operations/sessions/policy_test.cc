@@ -113,7 +113,7 @@ TEST(PolicyTest, UnderAPresetLifetimesCanOnlyBeShorter) {
   EXPECT_EQ(policy.idle_ms, 2 * kHourMs);
 }
 
-// An older build let a policy have both.
+// A stored policy may have a preset and longer timeouts.
 TEST(PolicyTest, AStoredPolicyIsShownAsItHolds) {
   SessionPolicy policy;
   policy.preset = PolicyPreset::kAal3;

@@ -143,12 +143,5 @@ TEST_F(FarChoiceTest, AnAcceptedProofMakesTheArrivalFinal) {
   EXPECT_TRUE(IsArrivalFinal(space(), leaving.next, 0, shard.now));
 }
 
-// The other shard would get the revocation when the session has left it.
-TEST_F(FarChoiceTest, ASessionDoesNotArriveBehindARevocation) {
-  Add(shard.batch, SessionMarkUserOp{"shop", "ana", false, {}, shard.now + kDayMs, shard.now});
-  shard.Commit();
-  EXPECT_TRUE(Arrive().error().message.starts_with("TRYAGAIN"));
-}
-
 }  // namespace
 }  // namespace cloakroom

@@ -20,7 +20,7 @@ HistoryId SomeHistory() {
 
 std::string OneOfEach() {
   std::string out;
-  AppendHello(out, {.version = 1,
+  AppendHello(out, {.version = kProtocolVersion,
                     .node = std::string(40, 'n'),
                     .port = 7001,
                     .lineage = Lineage::Of(SomeHistory(), 3),
@@ -28,7 +28,7 @@ std::string OneOfEach() {
                     .empty = false});
   AppendAck(out, {.applied = 300, .disk = 200});
   AppendWelcome(out, MessageKind::kContinue,
-                {.version = 1,
+                {.version = kProtocolVersion,
                  .node = std::string(40, 'p'),
                  .lineage = Lineage::Of(SomeHistory(), 3),
                  .last = 12,
