@@ -299,7 +299,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     public function updateAllDevices(array $set = [], array $remove = [], string|int|null $user = null): int
     {
         $user = $this->named($user);
-        $keys = new SessionKeys($this->records->user, $this->records->impersonator, splitBags: false);
+        $keys = new SessionKeys($this->records->user, $this->records->impersonator, splitsBags: false);
         return $this->deviceCalls()->update($user, new Update($keys, new Codec(), $set, $remove));
     }
 
@@ -491,7 +491,6 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /** Loads the classes that every session needs, which is faster than autoloading them. */
     private static function loadClasses(): void
     {
-        require_once __DIR__ . '/Compat/MissingTtl.php';
         require_once __DIR__ . '/DropIn/Fields.php';
         require_once __DIR__ . '/DropIn/Read.php';
         require_once __DIR__ . '/DropIn/Records.php';

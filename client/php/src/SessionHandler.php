@@ -79,7 +79,7 @@ final class SessionHandler extends HandlerBase implements
     /**
      * @param \Redis|\Predis\Client|\Closure $redis the client, or a function that connects it at the first use
      * @param string|\Closure(array<mixed>): mixed $user the key of the user in `$_SESSION`, or a function that finds it
-     * @param Takeover|null $takeover the name of `$takeOver` in version 0.3.0
+     * @param Takeover|null $takeOver the options for migrating existing phpredis sessions
      * @param (\Closure(): array<string, string>)|null $meta returns device metadata, which extends or overrides `agent`
      *     and `ip`
      * @param int $grace how many seconds a logged-in session's old id stays valid after session_regenerate_id()
@@ -87,10 +87,9 @@ final class SessionHandler extends HandlerBase implements
      *     session_id()
      * @param int $buffer how many bytes of output are held back while the session is open
      * @param string|null $firewall the Symfony firewall or context whose user owns the session
-     * @param bool $splitBags whether to store Symfony's attributes as separate fields; pass false while workers of
-     *     version 0.2.0 share the sessions
+     * @param bool $splitBags must be true
      * @param bool $recordAddresses whether to record recent client addresses; `$meta` then runs before each read
-     * @param Takeover|null $takeOver the options for migrating existing phpredis sessions
+     * @param mixed $takeover must be null. It has no class, so that Symfony does not autowire it.
      * @param string|null $secret a random string of the application, with which a login that is sent twice makes one
      *     device
      * @param string|null $impersonator the key of `$_SESSION` that holds the employee while he impersonates the user
@@ -101,22 +100,29 @@ final class SessionHandler extends HandlerBase implements
         \Redis|\Predis\Client|\Closure $redis,
         string $namespace,
         private readonly string|\Closure $user = 'user',
-        ?Takeover $takeover = null,
+        ?Takeover $takeOver = null,
         ?\Closure $meta = null,
         int $grace = 30,
         private readonly bool $chooseIds = true,
         private readonly int $buffer = 1 << 20,
         ?string $firewall = null,
-        private readonly bool $splitBags = true,
+        bool $splitBags = true,
         bool $recordAddresses = false,
-        ?Takeover $takeOver = null,
+        mixed $takeover = null,
         #[\SensitiveParameter] ?string $secret = null,
         ?string $impersonator = null,
         string|\Closure|null $label = null,
     ) {
+        if ($takeover !== null) {
+            throw new \InvalidArgumentException('The option "takeover" is spelled "takeOver"');
+        }
+        if (!$splitBags) {
+            throw new \InvalidArgumentException(
+                'The option "splitBags" is removed: leave it out, or use DropInHandler to keep Symfony\'s bags whole',
+            );
+        }
         parent::__construct();
         $this->processStart = RequestStart::ofProcess();
-        $takeOver ??= $takeover;
         $connection = Connection::to($redis);
         $device = static fn (): array => ($meta ? $meta() : [])
             + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''];
@@ -398,14 +404,14 @@ final class SessionHandler extends HandlerBase implements
 
     private function byId(): ById
     {
-        return new ById($this->site, $this->splitBags);
+        return new ById($this->site);
     }
 
     private function oldKeys(Takeover $takeOver, Connection $connection, string $namespace): OldKeys
     {
-        $decode = function (string $text): ?array {
+        $decode = static function (string $text): ?array {
             $data = Format::decode($text);
-            return $data && $this->splitBags ? Bags::split($data) : $data;
+            return $data ? Bags::split($data) : $data;
         };
         $old = $takeOver->redis ? Connection::to($takeOver->redis) : $connection;
         return new OldKeys($takeOver, $old, $decode, $connection, $namespace, error_log(...));
@@ -432,7 +438,7 @@ final class SessionHandler extends HandlerBase implements
     {
         if (!isset($this->request) || $this->request->isOver()) {
             $start = RequestStart::current($this->processStart);
-            $this->request = new Request($this->site, $this->chooseIds, $this->splitBags, $start);
+            $this->request = new Request($this->site, $this->chooseIds, $start);
             if (PHP_SAPI !== 'cli' && !headers_sent()) {
                 header_register_callback($this->request->beforeHeaders(...));
             }
@@ -486,7 +492,7 @@ final class SessionHandler extends HandlerBase implements
 
     private function sessionKeys(): SessionKeys
     {
-        return new SessionKeys($this->user, $this->site->impersonatorKey, $this->splitBags);
+        return new SessionKeys($this->user, $this->site->impersonatorKey, splitsBags: true);
     }
 
     private function afterUpdate(array $changes): void

@@ -53,12 +53,4 @@ final class StoreException extends \RuntimeException
     {
         return $this->is('SESSLIMIT', 'QUOTA', 'OOM', self::DISK_FULL);
     }
-
-    /** @internal Returns the option that the server does not know, or an empty string for any other error. */
-    public function unknownOption(): string
-    {
-        // If only some shards lack the option, their error is quoted in a PARTIAL.
-        $refusal = "/^(?:PARTIAL [^:]*: )?ERR unknown option '(\w+)'/";
-        return preg_match($refusal, $this->getMessage(), $option) ? $option[1] : '';
-    }
 }

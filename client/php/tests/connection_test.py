@@ -71,7 +71,7 @@ class Connections(Pages):
         self.page(self.LOGIN)
         self.place.call("CONFIG", "RESETSTAT")
         self.page("start()->increment('n'); $_SESSION['a'] = 1;")
-        # Version 0.2.0 stores no id digest.
+        # A stored session may have no id digest.
         self.place.call("SESSION.SET", self.id(), "DEL", 1, "_cloakroom_id")
         self.assertEqual(self.session()["user"], "ana")
         self.place.call("SESSION.DESTROY", self.id())
@@ -98,15 +98,6 @@ class Connections(Pages):
 
 
 class Fallbacks(Pages):
-    def test_other_devices_end_on_a_server_without_excepthandle(self) -> None:
-        self.page(self.LOGIN)
-        self.page(self.LOGIN, other := Browser(self.app))
-        errors = iter([b"-ERR unknown option 'EXCEPTHANDLE'\r\n"])
-        with self.app.tap.calling(
-                lambda name: next(errors, None) if name == b"SESSION.REVOKE" else None):
-            self.assertEqual(self.page("return start()->endOtherDevices();"), 1)
-        self.assertEqual([self.session(), self.session(other)], [{"user": "ana"}, []])
-
     def test_updated_fields_are_unknown_if_the_server_refuses_the_id(self) -> None:
         """Another request may just have replaced the id, or the account may lack the right."""
         code = f"""$redis = new Redis(); $redis->connect('127.0.0.1', {self.app.tap.port});
@@ -130,11 +121,26 @@ class Errors(Pages):
         unknown = "ERR unknown command 'SESSION.GET', with args beginning with:"
         for reply, expected in ((f"NOPERM no access to '{self.id()}'", "NOPERM no access"),
                                 (f"{unknown} '{self.id()[:20]}'", "is not a Cloakroom server"),
-                                (f"{unknown} (redacted)", "needs a newer Cloakroom")):
+                                (f"{unknown} (redacted)", "needs Cloakroom 0.7.0")):
             with self.app.tap.calling(lambda _: f"-{reply}\r\n".encode()):
                 shown = self.thrown("start();")
             self.assertIn(expected, shown)
             self.assertNotIn(self.id()[:20], shown)
+
+    def test_missing_command_or_option_names_the_version_and_is_not_repeated(self) -> None:
+        self.page(self.LOGIN)
+        for reply in ("ERR unknown command 'SESSION.REVOKE', with args beginning with: (redacted)",
+                      "ERR unknown option 'REASON', must be one of: ALL, HANDLE",
+                      "PARTIAL Some shards have answered, but shard 1 replied: ERR unknown option",
+                      "ERR REASON needs version 0.7.0 on all nodes: upgrade 127.0.0.1:1",
+                      "ERR syntax error"):
+            sent = []
+            with self.app.tap.calling(lambda name: sent.append(name) or f"-{reply}\r\n".encode()
+                                      if name == b"SESSION.REVOKE" else None):
+                message = self.page("""try { start()->endOtherDevices(); }
+                    catch (Cloakroom\\StoreException $e) { return $e->getMessage(); }""")
+            advice = ". This needs Cloakroom 0.7.0 or later on all nodes" * ("syntax" not in reply)
+            self.assertEqual((message, len(sent)), (reply.split(", with args")[0] + advice, 1))
 
     def test_errors_about_invalid_data_contain_no_session_id(self) -> None:
         drop_in = f"""$redis = new Redis(); $redis->connect('127.0.0.1', {self.place.port});

@@ -26,7 +26,7 @@ class Php(Pages):
                     ini_set('session.save_path', 'tcp://127.0.0.1:{self.place.port}');
                     session_start(); $_SESSION = $data;""")
                 begin = f"""{data} ini_set('session.serialize_handler', '{new}');
-                    start(takeover: new Cloakroom\\Takeover(10 ** 12));"""
+                    start(takeOver: new Cloakroom\\Takeover(10 ** 12));"""
                 self.assertTrue(self.page(f"""{begin} $same = serialize($_SESSION);
                     $_SESSION['more'] = Size::Big; ksort($_SESSION);
                     return unserialize($same) == $data && $_SESSION['text'] === '7';"""))
@@ -35,20 +35,27 @@ class Php(Pages):
                                  ["Big", -7, True])
                 self.assertEqual((self.stored()["user"], self.stored()["version"]), (b"ana", 2))
 
-    def test_take_over_option_accepts_its_old_spelling(self) -> None:
-        for name in ("takeOver", "takeover"):
-            self.browser.cookie = f"PHPSESSID={name * 4}"
-            self.place.call("SET", f"PHPREDIS_SESSION:{name * 4}", "cart|i:3;")
-            self.assertEqual(self.page(
-                f"start({name}: new Cloakroom\\Takeover(10 ** 12)); return $_SESSION;"),
-                {"cart": 3})
+    def test_take_over_option_is_the_fourth_argument(self) -> None:
+        self.browser.cookie = "PHPSESSID=" + "a" * 26
+        self.place.call("SET", "PHPREDIS_SESSION:" + "a" * 26, "cart|i:3;")
+        self.assertEqual(self.page(
+            "start('user', new Cloakroom\\Takeover(10 ** 12)); return $_SESSION;"), {"cart": 3})
+
+    def test_removed_options_name_their_successors(self) -> None:
+        for code, successor in (
+                ("start(takeover: new Cloakroom\\Takeover(10 ** 12));", '"takeOver"'),
+                ("start(splitBags: false);", "DropInHandler"),
+                ("new Cloakroom\\DropIn\\SavePath('tcp://127.0.0.1?takeover[since]=1');",
+                 "take_over")):
+            self.assertIn(successor, self.page(
+                f"try {{ {code} }} catch (Exception $e) {{ return $e->getMessage(); }}"))
 
     def test_migration_ignores_a_corrupt_phpredis_session(self) -> None:
         for text in ('user|s:99:"ana";', "user|a:1:{", "user", 'a:1:{s:4:"user"', "user|}"):
             self.browser.cookie = "PHPSESSID=" + "a" * 26
             self.place.call("SET", "PHPREDIS_SESSION:" + "a" * 26, text)
             self.assertEqual(self.page(
-                "start(takeover: new Cloakroom\\Takeover(10 ** 12)); return $_SESSION;"), [])
+                "start(takeOver: new Cloakroom\\Takeover(10 ** 12)); return $_SESSION;"), [])
 
     def test_malformed_or_unknown_cookie_is_replaced(self) -> None:
         for value in ("short", "%00" * 30, "x" * 2000, "a" * 26):

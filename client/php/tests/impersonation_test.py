@@ -81,27 +81,27 @@ class Managed(Pages):
             self.assertIn('"impersonator" must name', self.page(
                 f"try {{ {start} }} catch (Exception $e) {{ return $e->getMessage(); }}"))
 
-    def test_impersonation_of_a_released_worker_has_no_way_back_after_a_revocation(self) -> None:
-        old = self.released_worker()
+    def test_impersonation_in_customers_session_has_no_way_back_after_a_revocation(self) -> None:
         for is_revoked in (False, True):
             self.setUp()
-            self.run_page(SAM, browser := Browser(old), options="")
-            self.run_page(ENTER, browser, options="")
-            self.browser = browser.copy(self.app)
+            self.run_page(SAM, options="")
+            self.run_page(ENTER, options="")
+            self.assertEqual(owners(self.place), [("ana", "")])
             self.assertEqual(self.run_page(WHO), ["ana", "sam"])
             if is_revoked:
                 self.place.call("SESSION.REVOKE", NAMESPACE, "sam", "ALL")
             self.status(self.START % self.OPTIONS + LEAVE)
             self.assertEqual(self.run_page(WHO), [None if is_revoked else "sam", None])
 
-    def test_released_worker_leaves_no_way_back_after_a_revocation(self) -> None:
-        self.run_page(SAM)
-        self.run_page(ENTER)
-        browser = self.browser.copy(self.released_worker())
-        self.run_page("$_SESSION['cart'] = 3;", browser, options="")
-        self.place.call("SESSION.REVOKE", NAMESPACE, "sam", "ALL")
-        self.assertEqual(self.run_page(WHO, browser, options=""), [None, None])
-        self.assertEqual(self.run_page(WHO), [None, None])
+    def test_logout_or_another_login_leaves_no_customer_and_no_label(self) -> None:
+        for code, user in (("unset($_SESSION['user_id']);", ""),
+                           ("$_SESSION = ['cart' => 3];", ""),
+                           ("$_SESSION = ['user_id' => 'bob'];", "bob")):
+            self.setUp()
+            self.run_page(SAM)
+            self.run_page(ENTER)
+            self.run_page(code)
+            self.assertEqual((owners(self.place), labels(self.place)), ([(user, "")], [""]), code)
 
     def test_label_is_cut_and_its_failure_is_logged(self) -> None:
         self.run_page(SAM, options="label: fn () => 'a' . str_repeat('ä', 200)")

@@ -10,6 +10,8 @@ from pages import NAMESPACE, Browser, details, example, labels, owners, restarte
 SAM = "Auth::loginUsingId('sam', true);"
 CHECKS_HASH = "$web[] = Illuminate\\Session\\Middleware\\AuthenticateSession::class;"
 ATTEMPT = "Auth::attempt(['id' => '%s', 'check' => fn () => true]);"
+# A store with these settings takes an impersonation for the customer's login.
+UNAWARE = json.dumps({"session.cloakroom.impersonator": "unused"})
 
 
 class ImpersonationCase(RememberCase):
@@ -97,20 +99,11 @@ class OwnCode(ImpersonationCase):
             self.page("session()->regenerate();")
         self.assertEqual((self.page(WHO), owners(self.place)), ("sam", [("sam", "")]))
 
-    def test_released_worker_leaves_no_way_back(self) -> None:
-        self.page(self.ENTER)
-        browser = self.browser.copy(self.released_worker())
-        self.assertIsNone(self.page("return session('impersonated_by');", browser))
-        self.place.call("SESSION.REVOKE", NAMESPACE, "sam", "ALL")
-        self.assertEqual(self.page("return [Auth::id(), session('impersonated_by')];"),
-                         [None, None])
-
-    def test_impersonation_of_a_released_worker_has_no_way_back_after_a_revocation(self) -> None:
-        old = self.released_worker()
+    def test_impersonation_in_customers_session_has_no_way_back_after_a_revocation(self) -> None:
         for is_revoked in (False, True):
             self.setUp()
-            self.page(self.ENTER, browser := self.browser.copy(old))
-            self.browser = browser.copy(self.app)
+            self.page(self.ENTER, config=UNAWARE)
+            self.assertEqual(owners(self.place), [("ana", "")])
             self.assertEqual(self.page(WHO), "ana")
             if is_revoked:
                 self.place.call("SESSION.REVOKE", NAMESPACE, "sam", "ALL")
@@ -166,15 +159,13 @@ class Variants(ImpersonationCase):
             self.assertEqual((owners(self.place), labels(self.place)), ([("sam", "ana")], ["sam"]))
 
     def test_default_key_may_hold_something_other_than_an_id(self) -> None:
-        old = self.released_worker()
         for value, stored in (("true", True), ("['name' => 'Sam']", {"name": "Sam"}),
                               ("collect(['sam'])", ["sam"])):
-            for worker in (self.app, old):
+            for config in ("{}", UNAWARE):
                 self.place.call("FLUSHALL")
-                self.page(SAM, browser := Browser(worker))
+                self.page(SAM, browser := Browser(self.app), config=config)
                 self.page(f"session(['impersonated_by' => {value}]); Auth::loginUsingId('ana');",
-                          browser)
-                browser = browser.copy(self.app)
+                          browser, config=config)
                 self.assertEqual(
                     self.page("return [Auth::id(), session('impersonated_by')];", browser),
                     ["ana", stored])

@@ -22,7 +22,7 @@ class RememberCase(LaravelCase):
                 for each in self.place.call("SESSION.LIST", NAMESPACE, "ana")[1]]
 
     def untied(self) -> Browser:
-        """Returns a browser whose cookie has no secret, like those of version 0.5.0."""
+        """Returns a browser whose cookie has no secret."""
         browser = Browser(self.app)
         self.page(self.REMEMBER, browser, config=json.dumps({"session.driver": "redis"}))
         return restarted(browser)
@@ -129,7 +129,7 @@ class RememberMe(RememberCase):
                 self.assertFalse(any(browser.other_cookies.values()))
 
     def test_cookie_works_as_before_where_the_server_issues_no_secret(self) -> None:
-        for _ in without_secrets(self.app):
+        with without_secrets(self.app):
             self.setUp()
             known = len(self.app.log())
             self.page(self.REMEMBER, other := Browser(self.app))
@@ -330,9 +330,9 @@ class FrameworkDecides(RememberCase):
         self.assertEqual(self.status("$GLOBALS['outage'] = true;" + WHO), 500)
         self.assertEqual(self.page(WHO), "ana")
 
-    def test_deleting_a_cookie_works_without_keep(self) -> None:
+    def test_deleting_a_cookie_works_without_the_right_to_forget(self) -> None:
         self.page(self.REMEMBER)
-        with refusing(self.app, "ERR wrong number of arguments", "FORGET"):
+        with refusing(self.app, "NOPERM no access", "FORGET"):
             self.page("cookie()->queue(cookie()->forget(Auth::getRecallerName()));")
 
     def test_automatic_login_over_a_limit_leaves_a_visitor_and_the_cookie(self) -> None:
@@ -389,7 +389,7 @@ class SharedHosts(RememberCase):
 
     def test_cookie_with_a_wider_domain_ends_no_session_of_another_host(self) -> None:
         wider = self.WIDER
-        for login in (wider + self.REMEMBER, self.REMEMBER):  # the second as in version 0.6.0
+        for login in (wider + self.REMEMBER, self.REMEMBER):  # the second names no issuer
             self.setUp()
             known = len(self.app.log())
             self.page(login + "session(['cart' => 3]);")
@@ -426,7 +426,7 @@ class SharedHosts(RememberCase):
 
     def test_hosts_with_other_names_keep_their_sessions_until_the_device_ends(self) -> None:
         help_host = self.WWW | {"session.cookie": "help_session"}
-        for first, second in ((self.WWW, help_host), ({}, help_host),  # as in version 0.6.0
+        for first, second in ((self.WWW, help_host), ({}, help_host),  # without an issuer
                               (self.WWW, help_host | {"session.cloakroom.namespace": "help"})):
             self.setUp()
             self.on(first, self.REMEMBER + "session(['cart' => 3]);", self.browser)

@@ -226,15 +226,19 @@ class Laravel(LaravelCase):
         self.assertEqual(self.page("return session()->increment('pin');", config=config), 123457)
 
     def test_migration_reads_encrypted_and_serialized_redis_sessions(self) -> None:
-        for packing, name in (({}, "take_over"), ({}, "takeover"),
-                              ({"database.redis.options.serializer": 1}, "take_over")):
+        for packing in ({}, {"database.redis.options.serializer": 1}):
             self.browser = Browser(self.app)
             both = packing | {"session.encrypt": True}
             self.page("Auth::loginUsingId('ana');",
                       config=json.dumps(both | {"session.driver": "redis"}))
-            config = json.dumps(both | {f"session.cloakroom.{name}.since": 10**12})
+            config = json.dumps(both | {"session.cloakroom.take_over.since": 10**12})
             self.assertEqual(self.page("return Auth::id();", config=config), "ana")
             self.assertEqual(self.place.call("KEYS", "*"), [])
+
+    def test_misspelled_take_over_option_is_an_error(self) -> None:
+        self.assertIn('"take_over"', self.page("""config(['session.cloakroom.takeover.since' => 1]);
+            try { (new Cloakroom\\Laravel\\SessionManager(app(), 'web'))->driver(); }
+            catch (InvalidArgumentException $e) { return $e->getMessage(); }"""))
 
     def test_migration_of_a_revoked_session_drops_the_remember_me_cookie(self) -> None:
         config = json.dumps({"session.cloakroom.take_over.since": 10**12})

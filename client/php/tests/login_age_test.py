@@ -1,6 +1,5 @@
 """Tests how both handlers tell the server when a login's request began."""
 
-import contextlib
 import itertools
 
 from drop_in_test import SETUP
@@ -20,29 +19,17 @@ class LoginAge(Pages):
             catch (Cloakroom\\StoreException $e) {{ $e->is('REVOKED') || throw $e; }}""", browser)
         return self.session(browser) == {"user": "ana"}
 
-    def servers(self):
-        """Yields three servers: a current one, one before 0.5.0, and an old one that denies
-        TIME."""
-        def refuse(name):
-            if b"AUTHAGE" in self.app.tap.last[name]:
-                return b"-ERR unknown option 'AUTHAGE'\r\n"
-            return b"-NOPERM no\r\n" if name == b"TIME" and kind == "no TIME" else None
-
-        for kind, start in itertools.product(("new", "old", "no TIME"), HANDLERS):
-            with contextlib.nullcontext() if kind == "new" else self.app.tap.calling(refuse):
-                yield kind, start
-
     def test_login_is_rejected_by_a_revocation_before_the_handler_was_created(self):
-        for kind, start in self.servers():
-            self.assertFalse(self.logs_in(f"{EARLIER} {REVOKE} {start}();"), (kind, start))
-            self.assertTrue(self.logs_in(f"{start}();"), (kind, start))
+        for start in HANDLERS:
+            self.assertFalse(self.logs_in(f"{EARLIER} {REVOKE} {start}();"), start)
+            self.assertTrue(self.logs_in(f"{start}();"), start)
 
     def test_login_after_a_mid_request_revocation_works_only_in_the_revoking_request(self):
-        for kind, start in self.servers():
+        for start in HANDLERS:
             for code, wanted in ((f"store()->endAllDevices('ana'); {start}();", True),
                                  (f"{start}()->endAllDevices('ana');", True),
                                  (f"{REVOKE} {start}()->endAllDevices('bob');", False)):
-                self.assertEqual(self.logs_in(EARLIER + code), wanted, (kind, code))
+                self.assertEqual(self.logs_in(EARLIER + code), wanted, code)
 
     def test_login_works_if_the_clock_jumps_during_the_request(self):
         self.page(REVOKE)

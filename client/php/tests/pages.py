@@ -19,7 +19,6 @@ from apps import NAMESPACE, App, Browser, description  # noqa: E402
 from cases import named  # noqa: E402
 from device_keys import DeviceKey  # noqa: E402
 from places import Place  # noqa: E402
-from released import checkout  # noqa: E402
 
 DAY = 86400
 PHP = """
@@ -93,15 +92,10 @@ def refusing(app: App, error: str, *commands: str) -> contextlib.AbstractContext
                            if name.decode().removeprefix("SESSION.") in commands else None)
 
 
-def without_secrets(app: App) -> typing.Iterator[None]:
-    """Yields for an older server, an account with fewer rights, and a partly upgraded cluster."""
-    all_three = ("REMEMBER", "RESUME", "FORGET")
-    for error, commands in (
-            ("ERR unknown command '%s', with args beginning with: (redacted)", all_three),
-            ("NOPERM this user has no permissions to run the '%s' command", all_three),
-            ("ERR %s needs version 0.6.0 on all nodes: upgrade 127.0.0.1:1", ("REMEMBER",))):
-        with refusing(app, error, *commands):
-            yield
+def without_secrets(app: App) -> contextlib.AbstractContextManager[None]:
+    """Meanwhile the account lacks the commands for remember cookies."""
+    return refusing(app, "NOPERM this user has no permissions to run the '%s' command",
+                    "REMEMBER", "RESUME", "FORGET")
 
 
 class Pages(unittest.TestCase):
@@ -121,12 +115,6 @@ class Pages(unittest.TestCase):
         self.place.call("FLUSHALL")
         self.policy("max", 0, "on-limit", "evict", "history", 600, "preset", "none")
         self.browser = Browser(self.app)
-
-    def released_worker(self) -> App:
-        """The same pages, with version 0.6.0 of the package."""
-        root = self.enterContext(checkout("client/php", release="dd0d486f"))
-        return self.enterContext(App(self.folder, self.place.port, "cloakroom",
-                                     installed={"AUTOLOAD": f"{root}/client/php/autoload.php"}))
 
     def policy(self, *words: object) -> None:
         self.place.call("SESSION.POLICY", NAMESPACE, "SET", *words)

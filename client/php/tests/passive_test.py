@@ -1,8 +1,6 @@
 """Tests requests that are no activity, beyond the contract in tests/stores."""
 
 import json
-import os
-import zlib
 
 from drop_in_test import SETUP
 from laravel_test import LaravelCase
@@ -68,22 +66,6 @@ class Managed(Pages):
     def test_mark_after_the_start_is_an_error(self) -> None:
         self.assertIn("before session_start()", self.page(self.STORE + """session_start();
             try { $store->passive(); } catch (LogicException $e) { return $e->getMessage(); }"""))
-
-    def test_end_is_known_with_a_server_that_tells_no_ttl(self) -> None:
-        tap = self.app.tap
-        tap.unknown_option = b"WITHTTL"
-        self.addCleanup(setattr, tap, "unknown_option", b"")
-        self.addCleanup(setattr, tap, "exchanges", None)
-        note = f"/cloakroom-no-ttl-{zlib.crc32(b'127.0.0.1:%d' % tap.port)}"
-        self.addCleanup(os.unlink, self.page("return sys_get_temp_dir();") + note)
-        tap.exchanges = []
-        for _ in range(3):
-            user, seconds = self.page(
-                self.STORE + "session_start(); return [$_SESSION['user'], $store->endsIn()];")
-            self.assertEqual(user, "ana")
-            self.assertAlmostEqual(seconds, 1440, delta=120)
-        # Only the first request tries the option.
-        self.assertEqual(sum(b"WITHTTL" in each.words for each in tap.exchanges), 1)
 
 
 class DropIn(Managed):

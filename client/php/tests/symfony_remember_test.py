@@ -6,7 +6,6 @@ import tempfile
 import time
 
 from pages import DAY, NAMESPACE, Browser, named, refusing, restarted, without_secrets
-from released import checkout
 from symfony_test import SymfonyCase
 
 
@@ -14,16 +13,17 @@ class Signature(SymfonyCase):
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()
-        root = cls.enterClassContext(checkout("client/php", release="377ed23d"))
         cls.usual = cls.enterClassContext(cls.start("usual"))
-        cls.released = cls.enterClassContext(
-            cls.start(installed={"AUTOLOAD": f"{root}/client/php/autoload.php"}))
 
     def remembered(self, app: object = None) -> Browser:
         """Returns a browser that has logged in with "remember me" at that application."""
         browser = Browser(app or self.app)
         browser.get("/login", user="ana", _remember_me=1)
         return browser.copy(self.app)
+
+    def remembered_without_secret(self) -> Browser:
+        with without_secrets(self.app):
+            return self.remembered()
 
     def listed(self) -> dict[str, int]:
         device, = self.place.call("SESSION.LIST", NAMESPACE, "ana")[1]
@@ -49,25 +49,26 @@ class Signature(SymfonyCase):
 
     def test_cookie_cannot_log_an_ended_device_in_again(self) -> None:
         other = self.remembered()
-        for way, app in itertools.product(("/end", "/logout", "/leave", "/sign-out", "/login"),
-                                          (self.app, self.released)):
-            browser = self.remembered(app)
+        for way, log_in in itertools.product(("/end", "/logout", "/leave", "/sign-out", "/login"),
+                                             (self.remembered, self.remembered_without_secret)):
+            browser = log_in()
             stolen = restarted(browser)
             handle, = (each["handle"] for each in browser.get("/devices") if each["current"])
             (other if way == "/end" else browser).status(way, handle=handle, user="ana")
-            self.assertEqual((stolen.copy(self.released).user, stolen.user), (None, None), way)
+            self.assertIsNone(stolen.user, way)
         other = restarted(other)
         other.get("/end-all")
         self.assertEqual((other.user, self.handles()), (None, []))
 
     def test_logout_or_login_right_after_a_restart_ends_the_old_cookie(self) -> None:
-        for (path, count), app in itertools.product(
-                (("/sign-out", 0), ("/leave", 0), ("/login", 1)), (self.app, self.released)):
+        for (path, count), log_in in itertools.product(
+                (("/sign-out", 0), ("/leave", 0), ("/login", 1)),
+                (self.remembered, self.remembered_without_secret)):
             self.setUp()
-            stolen, before = restarted(self.remembered(app)), self.handles()
+            stolen, before = restarted(log_in()), self.handles()
             stolen.copy().status(path, user="ana")
             self.assertEqual((stolen.user, len(self.handles())), (None, count), path)
-            if count and app is self.app:
+            if count and log_in == self.remembered:
                 self.assertEqual(self.handles(), before)
 
     def test_untied_cookie_is_tied_at_its_next_login(self) -> None:
@@ -87,8 +88,8 @@ class Signature(SymfonyCase):
         self.place.call("SESSION.REVOKEALL", NAMESPACE)
         self.assertIsNone(browser.user)
 
-    def test_cookie_of_version_0_5_0_gets_a_secret_and_one_device_for_all_tabs(self) -> None:
-        browser = self.remembered(self.released)
+    def test_cookie_without_a_secret_gets_one_and_one_device_for_all_tabs(self) -> None:
+        browser = self.remembered_without_secret()
         browser.get("/end-others")
         tabs = [restarted(browser), restarted(browser)]
         self.assertEqual(tabs[0].user, "ana")
@@ -97,14 +98,8 @@ class Signature(SymfonyCase):
         handle = self.listed()["handle"]
         self.assertEqual((restarted(tabs[0]).user, self.handles()), ("ana", [handle]))
 
-    def test_workers_of_version_0_5_0_and_newer_ones_resume_a_device_in_turn(self) -> None:
-        browser = self.remembered()
-        for app in (self.released, self.app, self.app, self.released):
-            browser = restarted(browser, app)
-            self.assertEqual((browser.user, len(self.handles())), ("ana", 1))
-
-    def test_session_lasts_as_long_as_the_cookie_where_the_server_issues_no_secret(self) -> None:
-        for _ in without_secrets(self.app):
+    def test_session_lasts_as_long_as_the_cookie_where_the_account_gets_no_secret(self) -> None:
+        with without_secrets(self.app):
             self.setUp()
             self.policy("max", 1)
             browser = restarted(self.remembered())
@@ -223,7 +218,7 @@ class Signature(SymfonyCase):
         self.assertEqual((second.cookie, second.sees("factor")), (first.cookie, ("ana", "1")))
 
     def test_cookie_logs_a_warning_without_the_listener(self) -> None:
-        with self.start(more={"UPGRADE_STEP": "0"}) as app:
+        with self.start(more={"NO_LISTENER": "1"}) as app:
             self.assertEqual(restarted(self.remembered(self.usual), app).user, "ana")
             self.assertIn("not tied", app.log())
 
@@ -323,7 +318,7 @@ class FrameworkDecides(SymfonyCase):
         changed = self.enterContext(self.start(more={"PASSWORD": "new"}))
         browser = self.remembered(remember=1)
         time.sleep(1.1)
-        with refusing(changed, "ERR wrong number of arguments", "FORGET"):
+        with refusing(changed, "NOPERM no access", "FORGET"):
             self.assertEqual((restarted(browser, changed).user, len(self.handles())), (None, 1))
         self.assertEqual((restarted(browser, changed).user, self.handles()), (None, []))
 
@@ -378,7 +373,7 @@ class FrameworkDecides(SymfonyCase):
 
     def test_cookie_with_a_wider_domain_ends_no_session_of_another_host(self) -> None:
         wider = self.enterContext(self.start(more={"REMEMBER_DOMAIN": "shop.test"}))
-        for app in (wider, self.app):  # the second links it, as version 0.6.0 does
+        for app in (wider, self.app):  # the second links it without an issuer
             self.setUp()
             known = len(wider.log())
             www = self.remembered(app).copy(wider)

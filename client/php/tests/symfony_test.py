@@ -10,7 +10,6 @@ import typing
 import unittest
 
 from pages import NAMESPACE, ROOT, App, Browser, Place, details, labels, named, owners
-from released import checkout
 
 
 def serialized(fields: dict[bytes, bytes]) -> bytes:
@@ -188,46 +187,37 @@ class SymfonyWorker(Symfony):
     worker = True
 
 
-class Deployment(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls) -> None:
-        place = cls.enterClassContext(Place())
+class Deployment(SymfonyCase):
+    def fields(self, browser: Browser) -> dict[bytes, bytes]:
+        pairs = named(self.place.call("SESSION.GET", browser.cookie[4:]))["fields"]
+        return dict(zip(pairs[::2], pairs[1::2]))
 
-        def start(root: object, **variables: str) -> App:
-            variables["AUTOLOAD"] = f"{root}/client/php/autoload.php"
-            return cls.enterClassContext(
-                App(ROOT / "tests/stores/symfony", place.port, "cloakroom", installed=variables))
+    def test_session_with_whole_bags_is_split_and_gets_its_user(self) -> None:
+        for user, strict in itertools.product(("", "ana"), ("no", "yes")):
+            self.setUp()
+            browser = self.login()
+            browser.get("/set", key="cart", value="3")
+            fields, bag = self.fields(browser), b"_sf2_attributes"
+            attributes = {name.removeprefix(bag + b"/"): value for name, value in fields.items()
+                          if name.startswith(bag)}
+            self.place.call("FLUSHALL")
+            self.place.call("SESSION.PUT", NAMESPACE, browser.cookie[4:], user, "FIELDS", 2,
+                            bag, serialized(attributes), "_sf2_meta", fields[b"_sf2_meta"])
+            self.policy("strict-login", strict)
+            self.assertEqual([browser.sees("cart") for _ in range(2)], [("ana", "3")] * 2)
+            self.assertEqual(owners(self.place), [("ana", "")])
+            self.assertEqual(self.fields(browser).keys() & {bag, bag + b"/cart"}, {bag + b"/cart"})
 
-        cls.old = start(cls.enterClassContext(checkout("client/php")), UPGRADE_STEP="0")
-        cls.between, cls.new = start(ROOT, UPGRADE_STEP="1"), start(ROOT)
-
-    def test_rolling_deploy_lets_old_and_new_workers_share_sessions(self) -> None:
-        for pair in ((self.old, self.between), (self.between, self.new)):
-            for order in itertools.product(pair, repeat=2):
-                browser, turns = Browser(self.old), itertools.cycle(order)
-                for path, query, seen in (
-                        ("/set", {"key": "cart", "value": "3"}, (None, "3")),
-                        ("/login", {"user": "ana"}, ("ana", "3")),
-                        ("/unset", {"key": "cart"}, ("ana", None)), ("/renew", {}, ("ana", None)),
-                        ("/leave", {}, (None, None)), ("/login", {"user": "bob"}, ("bob", None)),
-                        ("/logout", {}, (None, None)), ("/login", {"user": "cy"}, ("cy", None))):
-                    browser.app = next(turns)
-                    browser.get(path, **query)
-                    self.assertEqual([browser.copy(each).sees("cart") for each in pair],
-                                     [seen] * 2, path)
-
-    def test_version_0_2_0_refuses_a_converted_session_and_leaves_it_intact(self) -> None:
-        for first in (self.old, self.new):
-            browser = Browser(first)
-            browser.get("/login", user="ana")
-            browser.copy(self.new).get("/set", key="cart", value="3")
-            browser.app = self.old
-            self.assertEqual(browser.status("/me"), 500)
-            self.assertEqual(browser.copy(self.new).sees("cart"), ("ana", "3"))
+    def test_format_field_is_never_decoded(self) -> None:
+        browser = self.login()
+        self.place.call("SESSION.SET", browser.cookie[4:], "FIELDS", 1,
+                        "_cloakroom_format", 'O:7:"Closure":0:{}')
+        browser.get("/set", key="cart", value="3")
+        self.assertEqual(browser.sees("cart"), ("ana", "3"))
 
     def test_cookie_has_safe_defaults(self) -> None:
         for headers in ({"X-Forwarded-Proto": "https"}, {"Forwarded": "for=_a;proto=https"}, {}):
-            connection = http.client.HTTPConnection("127.0.0.1", self.new.port)
+            connection = http.client.HTTPConnection("127.0.0.1", self.app.port)
             self.addCleanup(connection.close)
             connection.request("GET", "/login?user=ana", headers=headers)
             line, = (each for each in connection.getresponse().headers.get_all("Set-Cookie")

@@ -17,7 +17,7 @@ require getenv('AUTOLOAD');
 
 $mode = getenv('STORE_MODE');
 $timeout = (getenv('STORE_TIMEOUT_MS') ?: 4000) / 1000;
-$takeover = ['since' => getenv('SWITCHED_AT'), 'keep' => $mode === 'keep'];
+$takeOver = ['since' => getenv('SWITCHED_AT'), 'keep' => $mode === 'keep'];
 
 $app = new Illuminate\Foundation\Application(getcwd());
 $app['env'] = 'production';
@@ -41,7 +41,7 @@ $app->instance('config', new Illuminate\Config\Repository([
         'driver' => in_array($mode, ['plain', 'usual'], true) ? 'redis' : 'cloakroom',
         'cloakroom' => ['namespace' => getenv('STORE_NAMESPACE'), 'guard' => getenv('STORE_GUARD') ?: null]
             + (getenv('STORE_LABEL') ? ['label' => 'email'] : [])
-            + (in_array($mode, ['keep', 'move'], true) ? ['takeover' => $takeover] : []),
+            + (in_array($mode, ['keep', 'move'], true) ? ['take_over' => $takeOver] : []),
         'lifetime' => 14 * 1440,
         'expire_on_close' => false,
         'cookie' => 'shop_session',

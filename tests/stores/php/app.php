@@ -44,11 +44,8 @@ if ($mode === 'plain' || $mode === 'usual') {
 } else {
     $takeover = $mode === 'cloakroom' ? null : new Cloakroom\Takeover((int) getenv('SWITCHED_AT'), $mode === 'keep');
     $arguments = [connect($client, $port), getenv('STORE_NAMESPACE'), 'user', $takeover];
-    // Released versions run this application too, and lack these options.
-    if (class_exists(Cloakroom\Internal\Text::class)) {
-        $arguments['impersonator'] = 'impersonator';
-        $arguments['label'] = getenv('STORE_LABEL') ? static fn (array $data) => "$data[user]@Example.org" : null;
-    }
+    $arguments['impersonator'] = 'impersonator';
+    $arguments['label'] = getenv('STORE_LABEL') ? static fn (array $data) => "$data[user]@Example.org" : null;
     $store = getenv('STORE_KIND') === 'drop-in'
         ? new Cloakroom\DropInHandler(...$arguments)
         : new Cloakroom\SessionHandler(...$arguments, secret: 'only for tests');

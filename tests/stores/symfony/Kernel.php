@@ -57,18 +57,18 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
         } else {
             $takeover = new Definition(Takeover::class, [(int) getenv('SWITCHED_AT'), $mode === 'keep', 'sf_s']);
             $namespace = getenv('OTHER_NAMESPACE') ?: getenv('STORE_NAMESPACE');
-            $services->set($handler = SessionHandler::class)
-                ->args([$redis, $namespace, '$takeover' => $mode === 'cloakroom' ? null : $takeover]);
+            $services->set($handler = SessionHandler::class)->args([$redis, $namespace]);
+            $mode === 'cloakroom' || $services->get($handler)->arg('$takeOver', $takeover);
             getenv('RECORD_ADDRESSES') && $services->get($handler)->arg('$recordAddresses', true);
             $user = (new Definition(\Closure::class, [[self::class, 'userId']]))->setFactory('Closure::fromCallable');
             getenv('USER_ID') && $services->get($handler)->arg('$user', $user);
             $label = (new Definition(\Closure::class, [[self::class, 'label']]))->setFactory('Closure::fromCallable');
             getenv('STORE_LABEL') && $services->get($handler)->arg('$label', getenv('LABEL_ATTRIBUTE') ?: $label);
-            match (getenv('UPGRADE_STEP')) {
-                '0' => $services->get($handler)->arg('$chooseIds', false),
-                '1' => $services->get($handler)->arg('$chooseIds', false)->arg('$splitBags', false),
-                false => $services->set(SecurityListener::class)->arg('$secret', '%kernel.secret%'),
-            };
+            if (getenv('NO_LISTENER')) {
+                $services->get($handler)->arg('$chooseIds', false);
+            } else {
+                $services->set(SecurityListener::class)->arg('$secret', '%kernel.secret%');
+            }
             if (getenv('PREVIOUS_SECRET')) {
                 $services->get(SecurityListener::class)->arg('$previousSecrets', [null, getenv('PREVIOUS_SECRET')]);
             }

@@ -95,7 +95,7 @@ final class Owner
     {
         $isSameOwner = $owner === $this->previous?->user;
         $isSameSession = $target === $this->previous;
-        $before = $isSameOwner || $isSameSession ? $this->actingAs() : '';
+        $before = $isSameOwner ? $this->actingAs() : '';
         $target->meta = [];
         // A new session that continues an impersonation must say so, and so must one that has left it.
         if ($customer !== $before || ($customer !== '' && !$isSameSession)) {
@@ -105,9 +105,7 @@ final class Owner
             return;
         }
         $label = $this->label($owner, $customer, $data);
-        // Servers before 0.7.0 would leave the label of the previous user.
-        $hadLabel = $isSameSession && $target->user !== '' && $this->records->label !== null;
-        if ($label !== '' || $hadLabel) {
+        if ($label !== '') {
             $target->meta['user_label'] = $label;
         }
         $target->authAt = $isSameOwner ? null : $this->timeOfReturn($owner);
@@ -137,7 +135,7 @@ final class Owner
     }
 
     /**
-     * An impersonation that version 0.6.0 or a migration has stored is the customer's session, which the employee's
+     * An impersonation without `acting_as`, as after a migration, is the customer's session, which the employee's
      * revocation has missed. His return from it is therefore as old as that session.
      */
     private function timeOfReturn(string $owner): ?int

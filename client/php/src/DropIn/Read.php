@@ -17,7 +17,7 @@ final class Read
     public ?string $text = '';
     /** @var array<string>|null the fields on the server, when the request last checked that the session is live */
     public ?array $latest = null;
-    /** The version after which updates are protected from this request's writes by the server, if it can do that. */
+    /** The version after which updates are protected from this request's writes by the server. */
     public ?int $seen = null;
     /** @var array<true> The fields of earlier updates that this request has not read, as keys. It never writes them. */
     public array $updated = [];
@@ -27,7 +27,7 @@ final class Read
     public bool $isNew = false;
     /** Whether this request has revoked the session. */
     public bool $isRevoked = false;
-    /** The milliseconds that the session had left when it was read, if the server has told them. */
+    /** The milliseconds that the session had left when it was read, or null if none was found. */
     public ?int $ttlMs = null;
     /** Whom the session's user impersonates, once Owner has needed to know. */
     public ?string $actingAs = null;

@@ -4,7 +4,6 @@ declare(strict_types=1);
 
 namespace Cloakroom\DropIn;
 
-use Cloakroom\Compat\OlderServer;
 use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\Ids;
@@ -69,9 +68,8 @@ final class Records
         ?int $idle = null,
         ?int $seen = null,
     ): ?string {
-        $args = ['IDLE', $idle ?? self::lifetime(), ...$options];
-        $optional = $seen === null ? [] : ['SEEN' => [$seen]];
-        return $this->call('SESSION.SAVE', $this->storedId($id), $args, $optional)[1] ?? null;
+        $args = ['IDLE', $idle ?? self::lifetime(), ...$options, ...($seen === null ? [] : ['SEEN', $seen])];
+        return $this->call('SESSION.SAVE', $this->storedId($id), $args)[1] ?? null;
     }
 
     /**
@@ -124,10 +122,7 @@ final class Records
     public function secondsLeft(#[\SensitiveParameter] string $id): ?int
     {
         $read = $this->find($id);
-        if ($read->handle === null) {
-            return null;
-        }
-        return $read->ttlMs === null ? $this->users()->secondsLeft($this->storedId($id)) : intdiv($read->ttlMs, 1000);
+        return $read->handle === null ? null : intdiv($read->ttlMs, 1000);
     }
 
     public function destroy(#[\SensitiveParameter] string $id): void
@@ -236,19 +231,14 @@ final class Records
 
     private function find(#[\SensitiveParameter] string $id): Read
     {
-        $reply = $this->call('SESSION.LOAD', $this->storedId($id), ['JOINED'], ['WITHTTL' => [], 'WITHVERSION' => []]);
+        $reply = $this->call('SESSION.LOAD', $this->storedId($id), ['JOINED', 'WITHTTL', 'WITHVERSION']);
         if ($reply === null) {
             return new Read($id);
         }
-        $hasTtl = !isset($this->connection->lacks['WITHTTL']);
-        if ((\count($reply) - (int) $hasTtl) % 2 === 1) {
-            $reply = OlderServer::withMissingVersion($reply);
-        }
-        [, $idle, $quietMs, $handle, $user, $version] = $reply;
-        $fields = Fields::ofReply($reply, at: $hasTtl ? 7 : 6);
-        $read = new Read($id, $handle, $user, $fields, (int) $idle, (int) $quietMs);
-        $read->ttlMs = $hasTtl ? (int) $reply[6] : null;
-        $read->seen = $version === null ? null : (int) $version;
+        [, $idle, $quietMs, $handle, $user, $version, $ttlMs] = $reply;
+        $read = new Read($id, $handle, $user, Fields::ofReply($reply, at: 7), (int) $idle, (int) $quietMs);
+        $read->ttlMs = (int) $ttlMs;
+        $read->seen = (int) $version;
         return $read;
     }
 
@@ -310,14 +300,12 @@ final class Records
      * recognizes the repetition and answers as before.
      *
      * @param list<string|int> $options
-     * @param array<string, list<int>> $optional see Connection::call()
      * @return list<string>|null the reply's elements, starting with the session id
      */
     private function call(
         string $command,
         string $id,
         array $options,
-        array $optional = [],
         ?RequestStart $start = null,
         string $user = '',
     ): ?array {
@@ -330,7 +318,7 @@ final class Records
         if ($start && $user !== '') {
             $start->send($this->connection, $args, $user, $expected);
         } else {
-            $this->connection->callWithRetry($args, $expected, optional: $optional);
+            $this->connection->callWithRetry($args, $expected);
         }
         return $elements;
     }

@@ -105,6 +105,9 @@ final class SavePath
                 throw self::invalid("$name must be a single value");
             }
         }
+        if (isset($parameters['takeover'])) {
+            throw self::invalid('takeover is spelled take_over');
+        }
         if (!is_array($parameters['stream'] ?? [])) {
             throw self::invalid('stream takes options, as in stream[cafile]=');
         }

@@ -4,8 +4,6 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
-use Cloakroom\Compat\MissingTtl;
-use Cloakroom\Compat\OlderServer;
 use Cloakroom\StoreException;
 
 /**
@@ -21,9 +19,11 @@ use Cloakroom\StoreException;
 final class Connection
 {
     private const TOKEN_BYTES_MIN = 22;
+    /** The errors of a server, or of a cluster with a node, that lacks a command or option of version 0.7.0. */
+    private const UNSUPPORTED = "/ERR unknown (command|option)|arguments for 'session\.|0\.[2-7]\.0 on all nodes/i";
 
-    /** @var array<string, true> The options and optional commands that the server has refused so far, as keys. */
-    public array $lacks = [];
+    /** Whether the account has turned out to lack SESSION.EXPLAIN. */
+    public bool $isExplainForbidden = false;
 
     /**
      * @var \WeakMap<object, bool> For each client, whether its last reply was a nil that was accepted without checking
@@ -61,37 +61,22 @@ final class Connection
      * @param (\Closure(mixed): ?bool)|null $expected validates the reply. If it returns null, the reply is accepted
      *     unless the connection may be out of sync.
      * @param (\Closure(): int)|null $age computes the AUTHAGE value just before each attempt
-     * @param array<string, list<string|int>> $optional options with their arguments. If an older server does not know
-     *     one, the command is sent again without it.
      */
-    public function call(array $args, ?\Closure $expected = null, ?\Closure $age = null, array $optional = []): mixed
+    public function call(array $args, ?\Closure $expected = null, ?\Closure $age = null): mixed
     {
         $client = null;
-        $knownOptions = null;
         try {
             $redis = ($this->client)();
             $client = $redis instanceof \Redis ? new PhpRedis($redis) : new Predis($redis);
-            $reply = $client->send($this->withOptions($args, $optional, $redis), $age);
-            if ($reply instanceof StoreException) {
-                $knownOptions = OlderServer::withoutUnknownOption($reply, $optional);
-            }
-            if ($knownOptions === null) {
-                self::requireOwnReply($redis, $client, $reply, $expected);
-            } else {
-                // An error that names this command's option is this command's reply.
-                self::$afterNil[$redis] = false;
-            }
+            $reply = $client->send($args, $age);
+            self::requireOwnReply($redis, $client, $reply, $expected);
         } catch (\Throwable $e) {
             $client?->reset();
             $this->discard?->__invoke();
             throw $e instanceof StoreException ? $e : new StoreException($e->getMessage(), $e);
         }
-        if ($knownOptions !== null) {
-            $this->noteLack($reply->unknownOption(), $redis);
-            return $this->call($args, $expected, $age, $knownOptions);
-        }
         if ($reply instanceof StoreException) {
-            throw self::withoutIds($reply, $args);
+            throw self::explained($reply, $args);
         }
         return $reply;
     }
@@ -101,24 +86,23 @@ final class Connection
      *
      * @param list<string|int> $args
      * @param (\Closure(mixed): ?bool)|null $expected as for call()
-     * @param array<string, list<int>> $optional as for call()
+     * @param list<string> $firstOptions options that only the first attempt has. With NOREUSE, a repeated
+     *     SESSION.ROTATE would fail if the first one has taken effect.
      */
     public function callWithRetry(
         array $args,
         ?\Closure $expected = null,
         ?\Closure $age = null,
-        array $optional = [],
+        array $firstOptions = [],
     ): mixed {
         try {
-            return $this->call($args, $expected, $age, $optional);
+            return $this->call([...$args, ...$firstOptions], $expected, $age);
         } catch (StoreException $e) {
             if (!$e->isLostReply()) {
                 throw $e;
             }
         }
-        // With NOREUSE, SESSION.ROTATE would fail if its first attempt has taken effect.
-        unset($optional['NOREUSE']);
-        return $this->call($args, $expected, $age, $optional);
+        return $this->call($args, $expected, $age);
     }
 
     /**
@@ -153,20 +137,21 @@ final class Connection
     }
 
     /**
-     * Removes session ids from an error. Unlike Cloakroom, Redis quotes the arguments of an unknown session command.
+     * Removes session ids from an error, and says so if the server is the wrong one. Unlike Cloakroom, Redis quotes the
+     * arguments of an unknown session command.
      *
      * @param list<string|int> $args
      */
-    private static function withoutIds(StoreException $error, array $args): StoreException
+    private static function explained(StoreException $error, array $args): StoreException
     {
         $reply = $error->getMessage();
         $secrets = array_filter($args, static fn ($word): bool => \strlen("$word") >= self::TOKEN_BYTES_MIN);
         $message = str_replace($secrets, '(redacted)', explode(', with args', $reply)[0]);
-        if (preg_match('/^ERR unknown command .SESSION\./i', $reply)) {
-            $message = OlderServer::lacksCommand($reply, $args[0])
-                ? "$message: this store needs a newer Cloakroom server"
-                : "ERR this is not a Cloakroom server: it has no $args[0]. "
-                    . 'Connect the session store to cloakroom-server instead of Redis or Valkey';
+        if (preg_match('/^ERR unknown command .SESSION\./i', $reply) && !str_contains($reply, 'with: (redacted)')) {
+            $message = "ERR this is not a Cloakroom server: it has no $args[0]. "
+                . 'Connect the session store to cloakroom-server instead of Redis or Valkey';
+        } elseif (str_starts_with($args[0], 'SESSION.') && preg_match(self::UNSUPPORTED, $reply)) {
+            $message .= '. This needs Cloakroom 0.7.0 or later on all nodes';
         }
         return $message === $reply ? $error : new StoreException($message);
     }
@@ -207,30 +192,5 @@ final class Connection
         $nonce = bin2hex(random_bytes(8));
         $reply = $client->send(['ECHO', $nonce]);
         return $reply instanceof StoreException ? stripos($reply->getMessage(), "'echo'") !== false : $reply === $nonce;
-    }
-
-    /**
-     * @param list<string|int> $args
-     * @param array<string, list<int>> $optional
-     * @return list<string|int>
-     */
-    private function withOptions(array $args, array $optional, object $redis): array
-    {
-        if (isset($optional['WITHTTL']) && (isset($this->lacks['WITHTTL']) || MissingTtl::isKnown($redis))) {
-            $this->lacks['WITHTTL'] = true;
-            unset($optional['WITHTTL']);
-        }
-        foreach ($optional as $name => $arguments) {
-            \array_push($args, $name, ...$arguments);
-        }
-        return $args;
-    }
-
-    private function noteLack(string $option, object $redis): void
-    {
-        $this->lacks[$option] = true;
-        if ($option === 'WITHTTL') {
-            MissingTtl::note($redis);
-        }
     }
 }

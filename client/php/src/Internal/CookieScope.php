@@ -76,7 +76,7 @@ final class CookieScope
         if ($issuer !== '' || $this->domain === '') {
             return $this->mayWorkElsewhere($issuer);
         }
-        // Version 0.6.0 names no issuer. But the browser also sends the other host's session cookie, while it has one.
+        // The cookie names no issuer. But the browser also sends the other host's session cookie, while it has one.
         $others = $this->otherSessions($cookies);
         return $others && array_intersect($others, $handles());
     }
@@ -103,7 +103,7 @@ final class CookieScope
         $handles = [];
         foreach (array_slice($ids, 0, self::MAX_OTHER_IDS) as $id) {
             try {
-                $reply = $this->site->call('GET', $id, ['NODATA', 'NOTOUCH'], optional: Site::NO_REUSE);
+                $reply = $this->site->call('GET', $id, ['NODATA', 'NOTOUCH', Site::NO_REUSE]);
                 $handles[] = Connection::map($reply ?? [])['handle'] ?? null;
             } catch (StoreException $e) {
                 $e->throwUnless('REPLACED');

@@ -10,8 +10,7 @@ namespace Cloakroom\Internal;
  * A request that renews the id and changes data may be completing two-factor authentication, which no framework
  * reports. Old ids must not gain those privileges, so requests that use them still read the previous values.
  *
- * Each preserved value has its own field, so that concurrent requests do not overwrite one another. Version 0.2.0 skips
- * values that start with `#`.
+ * Each preserved value has its own field, so that concurrent requests do not overwrite one another.
  *
  *     _cloakroom_old<digest of the id>          #<unix time after which the fields of this id can be deleted>
  *     _cloakroom_old<digest of the id>:<key>    #<the previous value, if there was one>

@@ -16,10 +16,7 @@ namespace Cloakroom\Internal;
  */
 final class Impersonation
 {
-    /**
-     * Precedes the stored value of the key, so that version 0.6.0 cannot decode it. That version logs an impersonated
-     * session out, and would leave the way back in an anonymous session, which no revocation reaches.
-     */
+    /** Precedes the stored value of the key, so that only an impersonated session can decode the way back. */
     private const HIDDEN = '#';
 
     /** Whether the request has removed the session's user, which ends the way back too. */
@@ -131,7 +128,7 @@ final class Impersonation
 
     /**
      * Returns the time from which a revocation refuses a login of `$user`, if that is his return from an impersonation
-     * that version 0.6.0 or a migration has stored. Such a session is the customer's, so his revocation has missed it.
+     * that is stored as the customer's session, as after a migration. His revocation has missed such a session.
      */
     public function timeOfReturn(string $user): ?int
     {

@@ -4,7 +4,6 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
-use Cloakroom\Compat\OlderServer;
 use Cloakroom\StoreException;
 
 /**
@@ -236,19 +235,12 @@ final class Login
         return true;
     }
 
-    /** Allows a logged-out session to log in again under the same id. Returns false if the server cannot do that. */
+    /** Allows a logged-out session to log in again under the same id. Returns false if it has ended. */
     public function forgetLogout(): bool
     {
         $site = $this->session->site;
         $args = ['SESSION.SAVE', $site->namespace, $this->session->id, 'XX', 'RESTART'];
-        try {
-            return (bool) $site->connection->call($args);
-        } catch (StoreException $e) {
-            if (OlderServer::lacksSave($e)) {
-                return false;
-            }
-            throw $e;
-        }
+        return (bool) $site->connection->call($args);
     }
 
     /**

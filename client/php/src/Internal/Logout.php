@@ -81,10 +81,6 @@ final class Logout
     {
         $session = $this->session;
         $options = ['LOGOUT', ...$session->site->lifetimes($record, '')];
-        if ($session->labelRead !== '') {
-            // Servers before 0.7.0 would leave the label in the anonymous session.
-            $record->meta['user_label'] = '';
-        }
         try {
             $version = $session->write('SET', $options, $record);
             $this->explainLogout($session->id);

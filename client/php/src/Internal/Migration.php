@@ -4,7 +4,6 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
-use Cloakroom\Compat\OlderServer;
 use Cloakroom\StoreException;
 
 /** @internal Migrates a session from a plain Redis key into a managed store. */
@@ -52,9 +51,7 @@ final class Migration
                 $site->connection->callWithRetry([...$args, 'AUTHAT', $since, ...$fields]);
                 return;
             } catch (StoreException $e) {
-                if (!$e->is('NOPERM') && !OlderServer::lacksSave($e)) {
-                    throw $e;
-                }
+                $e->throwUnless('NOPERM');
             }
         }
         $session->creation()->put($id, $user, $data, 'NX', $user === '' ? null : $since);

@@ -11,7 +11,7 @@ use Cloakroom\Takeover;
  * @internal The plain Redis keys of the application's previous session store ("old keys").
  *
  * If a key is kept after migration, two markers prevent it from being migrated again. One is an empty session, which
- * survives FLUSHDB and key eviction. The other is a key, which survives session eviction and is read by version 0.4.0.
+ * survives FLUSHDB and key eviction. The other is a key, which survives session eviction.
  */
 final class OldKeys
 {

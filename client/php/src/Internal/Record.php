@@ -14,11 +14,8 @@ final class Record
     public const DIGEST = '_cloakroom_id';
     /** The prefix of the fields that hold grace-period data. */
     public const GRACE = '_cloakroom_old';
-    /**
-     * A field that version 0.2.0 cannot unserialize, so that it throws before writing. That version would mistake
-     * Symfony attributes in separate fields for a logout.
-     */
-    private const FORMAT_GUARD = ['_cloakroom_format' => 'O:7:"Closure":0:{}'];
+    /** The field that tells the drop-in handler to join Symfony's bags. Its stored value may be undecodable. */
+    private const SPLIT_BAGS = ['_cloakroom_format' => 'b:1;'];
 
     /** Whether a field was left out because this process cannot decode it. */
     public bool $isPartial = false;
@@ -56,7 +53,7 @@ final class Record
         $all = $codec->decrypted($raw);
         $grace = str_contains(implode(' ', array_keys($all)), self::GRACE) ? new Grace($all) : null;
         $record = new self(
-            array_diff_key($all, [self::LIFETIME => 0, self::DIGEST => 0] + self::FORMAT_GUARD, $grace->fields ?? []),
+            array_diff_key($all, [self::LIFETIME => 0, self::DIGEST => 0] + self::SPLIT_BAGS, $grace->fields ?? []),
             (int) ($all[self::LIFETIME] ?? 0) ?: null,
             $all[self::DIGEST] ?? '',
             $grace,
@@ -65,7 +62,7 @@ final class Record
         return $record;
     }
 
-    /** Whether the record belongs to the id, or null if version 0.2.0 wrote it without a digest. */
+    /** Whether the record belongs to the id, or null if it is stored without a digest. */
     public function belongsTo(string $id): ?bool
     {
         if ($this->digest === '') {
@@ -107,6 +104,6 @@ final class Record
     private function all(): array
     {
         return array_filter([self::DIGEST => $this->digest, self::LIFETIME => (string) $this->lifetime])
-            + ($this->grace->fields ?? []) + $this->fields + (Bags::areSplit($this->fields) ? self::FORMAT_GUARD : []);
+            + ($this->grace->fields ?? []) + $this->fields + (Bags::areSplit($this->fields) ? self::SPLIT_BAGS : []);
     }
 }

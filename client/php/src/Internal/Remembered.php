@@ -4,7 +4,6 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
-use Cloakroom\Compat\OlderServer;
 use Cloakroom\StoreException;
 
 /**
@@ -25,7 +24,7 @@ final class Remembered
         'Cloakroom: a "remember me" cookie is not tied to its device, and can undo a logout';
     private const TAB_PERIOD_SECONDS = 5;
 
-    /** Whether an older server, or the account's permissions, have ruled out a command of this object. */
+    /** Whether the account's permissions have ruled out a command of this object. */
     public bool $isUnavailable = false;
 
     private readonly Site $site;
@@ -134,7 +133,7 @@ final class Remembered
         try {
             $this->site->connection->call($args);
         } catch (StoreException) {
-            // No error may fail the page, not even that of a server without KEEP. The device then stays listed.
+            // No error may fail the page. The device then stays listed.
         }
     }
 
@@ -396,9 +395,7 @@ final class Remembered
         try {
             $reply = $this->site->connection->callWithRetry($args);
         } catch (StoreException $e) {
-            if (!$e->is('NOPERM') && !OlderServer::lacksRememberCommands($e)) {
-                throw $e;
-            }
+            $e->throwUnless('NOPERM');
             $this->isUnavailable = true;
             return [];
         }

@@ -163,7 +163,7 @@ final class Renewal
         $record->meta += $site->meta();
         array_push($options, 'TO', $id, ...$lifetimes);
         try {
-            $reply = $this->sendRotate($user, $record, $options, $since, Site::NO_REUSE);
+            $reply = $this->sendRotate($user, $record, $options, $since, [Site::NO_REUSE]);
         } catch (StoreException $e) {
             $hasMoved = $this->hasMovedDespite($e, $id, $user, $isDerived);
             if (!$hasMoved) {
@@ -171,7 +171,7 @@ final class Renewal
             }
             // The Redis client has repeated the command by itself, with NOREUSE: see the retries that Connection lists.
             // Without NOREUSE, the server repeats the reply that this request has missed.
-            $reply = $this->sendRotate($user, $record, $options, $since, optional: []);
+            $reply = $this->sendRotate($user, $record, $options, $since, firstOptions: []);
         }
         $oldId = $session->id;
         if ($user === $session->user) {
@@ -194,7 +194,7 @@ final class Renewal
      * 2. That passes the command to Site::callAsLogin(), which adds the login's age and retries after a lost reply.
      *
      * @param list<string|int> $options
-     * @param array<string, list<int>> $optional see Connection::call()
+     * @param list<string> $firstOptions see Connection::callWithRetry()
      * @return array<mixed> the reply as a map
      */
     private function sendRotate(
@@ -202,15 +202,15 @@ final class Renewal
         Record $record,
         #[\SensitiveParameter] array $options,
         RequestStart|int|null $since,
-        array $optional,
+        array $firstOptions,
     ): array {
         $site = $this->session->site;
-        $sendAsLogin = static fn ($command, #[\SensitiveParameter] $oldId, $options, $expected, $seen) =>
+        $sendAsLogin = static fn ($command, #[\SensitiveParameter] $oldId, $options) =>
             $site->callAsLogin(
                 ["SESSION.$command", $oldId, ...$options, 'NS', $site->namespace],
                 $user,
                 $since,
-                $seen + $optional,
+                $firstOptions,
             );
         return Connection::map($this->session->write('ROTATE', $options, $record, $sendAsLogin));
     }

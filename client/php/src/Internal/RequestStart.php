@@ -4,7 +4,6 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
-use Cloakroom\Compat\OlderServer;
 use Cloakroom\StoreException;
 
 /**
@@ -83,42 +82,24 @@ final class RequestStart
      *
      * @param list<string|int> $args
      * @param (\Closure(mixed): ?bool)|null $expected see Connection::call()
-     * @param array<string, list<int>> $optional see Connection::call()
+     * @param list<string> $firstOptions see Connection::callWithRetry()
      */
     public function send(
         Connection $connection,
         array $args,
         string $user,
         ?\Closure $expected = null,
-        array $optional = [],
+        array $firstOptions = [],
     ): mixed {
         try {
-            return $connection->callWithRetry($args, $expected, fn (): int => $this->age($user), $optional);
+            return $connection->callWithRetry($args, $expected, fn (): int => $this->age($user), $firstOptions);
         } catch (StoreException $e) {
-            if (!OlderServer::lacksAuthAge($e)) {
-                throw self::explained($e);
-            }
-        }
-        // Omit AUTHAT if this request revoked the user's sessions, because the timestamp is too imprecise to show that
-        // the login came after the revocation.
-        $hasRevoked = self::revokedAt($user) > $this->time;
-        if (!$hasRevoked) {
-            array_push($args, ...OlderServer::authAt($this->age($user), $connection));
-        }
-        try {
-            return $connection->callWithRetry($args, $expected, optional: $optional);
-        } catch (StoreException $e) {
-            throw self::explained($e);
+            throw $e->is('REVOKED') ? new StoreException("{$e->getMessage()}. " . self::ADVICE) : $e;
         }
     }
 
     private static function revokedAt(string $user): int|float
     {
         return self::$revocations[$user] ?? self::$revocations[''] ?? 0;
-    }
-
-    private static function explained(StoreException $error): StoreException
-    {
-        return $error->is('REVOKED') ? new StoreException("{$error->getMessage()}. " . self::ADVICE) : $error;
     }
 }

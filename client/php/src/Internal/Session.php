@@ -170,7 +170,7 @@ final class Session
             $options[] = 'NOTOUCH';
         }
         try {
-            $reply = $this->site->call('GET', $id, $options, $expected, Site::NO_REUSE);
+            $reply = $this->site->call('GET', $id, [...$options, Site::NO_REUSE], $expected);
         } catch (StoreException $e) {
             if (Site::justReplacedIn($e) !== null) {
                 $this->reset(cookieWasReplaced: true);
@@ -518,10 +518,10 @@ final class Session
             array_push($options, ...$record->changesFrom($this->record, $this->site->codec, $this->updated));
         }
         // With SEEN, a write under an id that was replaced meanwhile also counts as no reuse: see Site::NO_REUSE.
-        $seen = ['SEEN' => [$this->seen]];
+        array_push($options, 'SEEN', $this->seen);
         $expected = fn (mixed $reply): bool => $reply === $this->version + 1;
         try {
-            return $send($command, $this->id, $options, $expected, $seen);
+            return $send($command, $this->id, $options, $expected);
         } catch (StoreException $e) {
             if (!$e->is('VERCONFLICT') || $this->user !== '') {
                 throw $e;
@@ -529,7 +529,7 @@ final class Session
         }
         // The session has had a logout. This request has no user, so it may have read the session after that logout.
         // With IFVER, the server accepts the write if that is so.
-        return $send($command, $this->id, ['IFVER', $this->version, ...$options], $expected, $seen);
+        return $send($command, $this->id, ['IFVER', $this->version, ...$options], $expected);
     }
 
     /** Extends the session to last as long as its cookie. Skips the server call if `$deadline` is late enough. */

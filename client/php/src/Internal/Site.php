@@ -16,7 +16,7 @@ final class Site
      * A *reuse* is a command with a replaced id whose grace period is over. It may be a thief's, so the server counts
      * it, and under the policy `on-reuse revoke` ends the session. With NOREUSE, it only answers `REPLACED <ms ago>`.
      */
-    public const NO_REUSE = ['NOREUSE' => []];
+    public const NO_REUSE = 'NOREUSE';
     private const MAX_READS = 256;
 
     /** The application's secret, from which duplicate logins derive their id. Without one, each gets its own. */
@@ -75,17 +75,10 @@ final class Site
      *
      * @param list<string|int> $options
      * @param (\Closure(mixed): ?bool)|null $expected see Connection::call()
-     * @param array<string, list<int>> $optional see Connection::call()
      */
-    public function call(
-        string $command,
-        string $id,
-        array $options = [],
-        ?\Closure $expected = null,
-        array $optional = [],
-    ): mixed {
-        $args = ["SESSION.$command", $id, ...$options, 'NS', $this->namespace];
-        return $this->connection->call($args, $expected, optional: $optional);
+    public function call(string $command, string $id, array $options = [], ?\Closure $expected = null): mixed
+    {
+        return $this->connection->call(["SESSION.$command", $id, ...$options, 'NS', $this->namespace], $expected);
     }
 
     /**
@@ -94,22 +87,26 @@ final class Site
      *
      * @param list<string|int> $args
      * @param RequestStart|int|null $since the request's start, or the login time in Unix milliseconds
-     * @param array<string, list<int>> $optional see Connection::call()
+     * @param list<string> $firstOptions see Connection::callWithRetry()
      */
-    public function callAsLogin(array $args, string $user, RequestStart|int|null $since, array $optional = []): mixed
-    {
+    public function callAsLogin(
+        array $args,
+        string $user,
+        RequestStart|int|null $since,
+        array $firstOptions = [],
+    ): mixed {
         if ($since instanceof RequestStart) {
-            return $since->send($this->connection, $args, $user, optional: $optional);
+            return $since->send($this->connection, $args, $user, firstOptions: $firstOptions);
         }
         $authAt = $since === null ? [] : ['AUTHAT', $since];
-        return $this->connection->callWithRetry([...$args, ...$authAt], optional: $optional);
+        return $this->connection->callWithRetry([...$args, ...$authAt], firstOptions: $firstOptions);
     }
 
     /** Returns how many milliseconds ago a login or renewal replaced the id, or null if it has not just done so. */
     public function justReplaced(#[\SensitiveParameter] string $id): ?int
     {
         try {
-            $this->call('GET', $id, ['NODATA', 'NOTOUCH'], optional: self::NO_REUSE);
+            $this->call('GET', $id, ['NODATA', 'NOTOUCH', self::NO_REUSE]);
             return null;
         } catch (StoreException $e) {
             return self::justReplacedIn($e);
@@ -203,7 +200,6 @@ final class Site
     public function destroy(#[\SensitiveParameter] string $id, bool $isOwn = false): bool
     {
         $this->oldKeys?->delete($id);
-        // Servers before 0.4.0 take FOLLOW for another token, which has no session.
         $args = ['SESSION.DESTROY', $id, ...($isOwn ? ['FOLLOW'] : []), 'NS', $this->namespace];
         return $this->connection->callWithRetry($args) > 0;
     }

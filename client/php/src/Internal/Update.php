@@ -53,11 +53,8 @@ final class Update
         try {
             return $this->updateSessions($users, $user, $userOf);
         } catch (StoreException $e) {
-            $need = match (true) {
-                $e->is('NOPERM') => 'an account with +session.list +session.read +session.update',
-                str_starts_with($e->getMessage(), 'ERR unknown command') => 'version 0.5.0 on all nodes',
-                default => throw $e,
-            };
+            $e->throwUnless('NOPERM');
+            $need = 'an account with +session.list +session.read +session.update';
             throw new StoreException("{$e->getMessage()}. updateAllDevices() needs $need", $e);
         }
     }

@@ -4,7 +4,6 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
-use Cloakroom\Compat\OlderServer;
 use Cloakroom\Device;
 use Cloakroom\Ended;
 use Cloakroom\RecentAddress;
@@ -102,15 +101,15 @@ final class Users
 
     /**
      * Returns a session's version, and the application's fields that SESSION.UPDATE has set or removed after the
-     * version `$seen`. Returns null if the id has no session, or an older server cannot tell.
+     * version `$seen`. Returns null if the id has no session, or the account may not read it.
      *
      * @return array{int, array<true>}|null the version, and the fields as keys
      */
     public function updatedSince(#[\SensitiveParameter] string $id, int $seen): ?array
     {
-        $args = ['SESSION.GET', $id, 'NODATA', 'NOTOUCH', 'NS', $this->namespace];
+        $args = ['SESSION.GET', $id, 'NODATA', 'NOTOUCH', 'NOREUSE', 'SEEN', $seen, 'NS', $this->namespace];
         try {
-            $reply = $this->connection->call($args, optional: ['NOREUSE' => [], 'SEEN' => [$seen]]);
+            $reply = $this->connection->call($args);
         } catch (StoreException $e) {
             $e->throwUnless('REPLACED', 'NOPERM');
             return null;
@@ -123,28 +122,26 @@ final class Users
     /** Returns the seconds until the session of a token ends, or null if there is none. This does not extend it. */
     public function secondsLeft(#[\SensitiveParameter] string $id): ?int
     {
-        $args = ['SESSION.GET', $id, 'NODATA', 'NOTOUCH', 'NS', $this->namespace];
+        $args = ['SESSION.GET', $id, 'NODATA', 'NOTOUCH', 'NOREUSE', 'WITHTTL', 'NS', $this->namespace];
         try {
-            $row = Connection::map($this->connection->call($args, optional: ['NOREUSE' => [], 'WITHTTL' => []]) ?? []);
+            $row = Connection::map($this->connection->call($args) ?? []);
         } catch (StoreException $e) {
             $e->throwUnless('REPLACED');
             return null;
         }
-        return $row ? max(0, intdiv($row['ttl'] ?? OlderServer::ttl($row['deadline']), 1000)) : null;
+        return $row ? max(0, intdiv($row['ttl'], 1000)) : null;
     }
 
     /** Tells the history why the store or the framework has just logged a session out. No error fails the request. */
     public function explain(#[\SensitiveParameter] string $id, string $detail): void
     {
-        if (isset($this->connection->lacks['EXPLAIN'])) {
+        if ($this->connection->isExplainForbidden) {
             return;
         }
         try {
             $this->connection->call(['SESSION.EXPLAIN', $id, $detail, 'NS', $this->namespace]);
         } catch (StoreException $e) {
-            if ($e->is('ERR', 'NOPERM')) {
-                $this->connection->lacks['EXPLAIN'] = true;
-            }
+            $this->connection->isExplainForbidden = $e->is('NOPERM');
         }
     }
 
@@ -152,8 +149,8 @@ final class Users
     public function revoke(string $user, array $which, string $reason): int
     {
         try {
-            $optional = $reason === '' ? [] : ['REASON' => [Text::cut($reason)]];
-            return $this->call('REVOKE', $user, $which, $optional) ?? 0;
+            $why = $reason === '' ? [] : ['REASON', Text::cut($reason)];
+            return $this->call('REVOKE', $user, [...$which, ...$why]) ?? 0;
         } finally {
             if ($user !== '' && $which[0] === 'ALL') {
                 RequestStart::restartFor($user);
@@ -164,15 +161,8 @@ final class Users
     /** Ends all of a user's sessions but one. Its handle still finds that session after its id has been replaced. */
     public function revokeOthers(string $user, ?string $handle, #[\SensitiveParameter] string $id, string $reason): int
     {
-        try {
-            $except = $handle === null ? ['EXCEPT', $id] : ['EXCEPTHANDLE', $handle];
-            return $this->revoke($user, ['ALL', ...$except], $reason);
-        } catch (StoreException $e) {
-            if (!OlderServer::lacksExceptHandle($e)) {
-                throw $e;
-            }
-            return $this->revokeOthers($user, handle: null, id: $id, reason: $reason);
-        }
+        $except = $handle === null ? ['EXCEPT', $id] : ['EXCEPTHANDLE', $handle];
+        return $this->revoke($user, ['ALL', ...$except], $reason);
     }
 
     /**
@@ -202,15 +192,12 @@ final class Users
         return $rows;
     }
 
-    /**
-     * @param list<string|int> $args
-     * @param array<string, list<string>> $optional see Connection::call()
-     */
-    private function call(string $command, string $user, array $args = [], array $optional = []): mixed
+    /** @param list<string|int> $args */
+    private function call(string $command, string $user, array $args = []): mixed
     {
         if ($user === '') {
             return null;
         }
-        return $this->connection->call(["SESSION.$command", $this->namespace, $user, ...$args], optional: $optional);
+        return $this->connection->call(["SESSION.$command", $this->namespace, $user, ...$args]);
     }
 }

@@ -222,7 +222,7 @@ final class CookieLinks
         } elseif ($this->session->user === '') {
             $this->warn("no user of the guard \"{$this->rememberMe->guard}\" owns its session");
         } elseif ($this->server->isUnavailable) {
-            $this->warn('it needs version 0.6.0 on all nodes, and an account with +session.remember +session.resume');
+            $this->warn('it needs an account with +session.remember +session.resume');
         }
     }
 

@@ -52,7 +52,7 @@ final class PreviousKeys
         $condition = ['SINCE', $latest->version, 'UNCHANGED', count($fields), ...array_keys($fields)];
         $options = [...$condition, ...Changes::options($fields, $site->codec)];
         try {
-            $site->call('SET', $session->id, $options, optional: ['SEEN' => [$latest->version]]);
+            $site->call('SET', $session->id, [...$options, 'SEEN', $latest->version]);
             $session->version++;
         } catch (StoreException $e) {
             if (!$e->is('NOSESSION', 'VERCONFLICT', StoreException::DISK_FULL)) {

@@ -18,9 +18,8 @@ use Symfony\Component\HttpFoundation\Cookie;
  * The last form is for Laravel 8, whose guard accepts only three segments. It unserializes the value if it can, and
  * ignores what follows. AuthenticateSession does not, and finds the password hash after the second `|`.
  *
- * A linked cookie with a domain has `|issuer:<issuer>` before `|cloakroom:`, which version 0.6.0 takes for a part of
- * the password hash, or drops. See CookieScope. A cookie that hosts share has no secret, and ends in
- * `|issued:<Unix milliseconds>` instead, which that version treats alike.
+ * A linked cookie with a domain may have `|issuer:<issuer>` before `|cloakroom:`. See CookieScope. A cookie that hosts
+ * share has no secret, and ends in `|issued:<Unix milliseconds>` instead.
  */
 final class Recaller
 {

@@ -30,8 +30,10 @@ final class SessionManager extends \Illuminate\Session\SessionManager
     {
         $config = $this->config['session'];
         $options = $config['cloakroom'] ?? [];
-        // Also accept `takeover`, which was this option's name in version 0.3.0.
-        $takeOver = $options['take_over'] ?? $options['takeover'] ?? null;
+        if (array_key_exists('takeover', $options)) {
+            throw new \InvalidArgumentException('The option "takeover" is spelled "take_over"');
+        }
+        $takeOver = $options['take_over'] ?? null;
         $json = $this->usesJson();
         $rememberMe = new RememberMe($this->guard);
         $guards = new Guards($this->guard, $options['impersonator'] ?? null);

@@ -10,7 +10,7 @@ use Cloakroom\Symfony\Bags;
 /** @internal Handles the application's direct handler calls, which can address any session and bypass `$_SESSION`. */
 final class ById
 {
-    public function __construct(private readonly Site $site, private readonly bool $splitBags)
+    public function __construct(private readonly Site $site)
     {
     }
 
@@ -42,6 +42,6 @@ final class ById
         if ($data === null) {
             throw new \InvalidArgumentException('The data does not have the format of session.serialize_handler');
         }
-        $this->site->write($id, $this->splitBags ? Bags::split($data) : $data);
+        $this->site->write($id, Bags::split($data));
     }
 }

@@ -51,7 +51,6 @@ final class Request
     public function __construct(
         private readonly Site $site,
         private readonly bool $chooseIds,
-        private readonly bool $splitBags,
         private ?RequestStart $start,
     ) {
         $this->time = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
@@ -95,7 +94,7 @@ final class Request
     {
         $session = new Session($this->site, $cookieId, $this->firstLogin, $this->start);
         $session->isPassive = $this->startsPassive;
-        return new RequestState($session, $this->chooseIds && !$this->bySymfony, $this->bySymfony, $this->splitBags);
+        return new RequestState($session, $this->chooseIds && !$this->bySymfony, $this->bySymfony);
     }
 
     /** Loads the session for an id that the client or the application supplied. A store's error is deferred. */

@@ -4,7 +4,6 @@ declare(strict_types=1);
 
 namespace Cloakroom\Native;
 
-use Cloakroom\Compat\Symfony020;
 use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Counter;
 use Cloakroom\Internal\Migration;
@@ -13,6 +12,7 @@ use Cloakroom\Internal\State;
 use Cloakroom\StoreException;
 use Cloakroom\Symfony\Bags;
 use Cloakroom\Symfony\Tokens;
+use Cloakroom\Symfony\WholeBags;
 
 /**
  * @internal Keeps `$_SESSION` and the cookie in sync with one stored session during one request.
@@ -56,7 +56,6 @@ final class RequestState
         public readonly Session $session,
         public readonly bool $chooseIds,
         public readonly bool $bySymfony,
-        private bool $splitBags,
     ) {
         $this->cookie = new Cookie();
     }
@@ -106,9 +105,8 @@ final class RequestState
             $this->hasOldKey = false;
         }
         $this->stored = $this->session->data();
-        $this->splitBags = $this->splitBags || Bags::areSplit($this->stored);
-        if ($this->splitBags && isset($this->stored[Bags::ATTRIBUTES])) {
-            $this->stored = Symfony020::upgrade($this->session, $this->stored);
+        if (isset($this->stored[Bags::ATTRIBUTES])) {
+            $this->stored = WholeBags::convert($this->session, $this->stored);
         }
         // Symfony's migrate() applies a lifetime by starting the session again.
         $lifetime = $this->cookie->settings['lifetime'];
@@ -346,9 +344,6 @@ final class RequestState
     public function fields(): array
     {
         $fields = Bags::split($_SESSION ?? [], $this->stored);
-        if (!$this->splitBags) {
-            return Bags::join($fields);
-        }
         $revoked = $this->revoked ? array_intersect_assoc(Tokens::logins($fields), $this->revoked) : [];
         return $revoked ? Bags::split(array_diff_key($fields, $revoked)) : $fields;
     }

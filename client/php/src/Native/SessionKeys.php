@@ -14,10 +14,11 @@ use Cloakroom\Symfony\Bags;
  */
 final class SessionKeys implements Keys
 {
+    /** @param bool $splitsBags whether the handler stores each of Symfony's attributes in a field of its own */
     public function __construct(
         private readonly string|\Closure $user,
         private readonly ?string $impersonator,
-        private readonly bool $splitBags,
+        private readonly bool $splitsBags,
     ) {
     }
 
@@ -54,8 +55,8 @@ final class SessionKeys implements Keys
         if (!$hasBags || array_key_exists($key, $data)) {
             return $key;
         }
-        if (!$this->splitBags || isset($data[Bags::ATTRIBUTES])) {
-            throw Update::storedWhole("Symfony's attributes are one field. Use SessionHandler with splitBags");
+        if (!$this->splitsBags || isset($data[Bags::ATTRIBUTES])) {
+            throw Update::storedWhole("Symfony's attributes are one field. SessionHandler splits them");
         }
         return Bags::ATTRIBUTES . "/$key";
     }

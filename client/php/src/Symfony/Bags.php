@@ -71,7 +71,7 @@ final class Bags
     }
 
     /**
-     * @param array<mixed> $fields the stored fields, which may hold whole Symfony bags if version 0.2.0 wrote them
+     * @param array<mixed> $fields the stored fields, which may hold whole bags too
      * @return array<mixed> the session data, structured like `$_SESSION`
      */
     public static function join(array $fields): array

@@ -111,8 +111,8 @@ final class CookieCopies
         try {
             $users->update($session->user, ['HANDLE', $this->device->handle, ...$emptyMarks]);
         } catch (StoreException $e) {
-            // The account or the server lacks that command, so only the device's end stops the copies.
-            $e->throwUnless('NOPERM', 'ERR', 'OOM', StoreException::DISK_FULL);
+            // The account lacks that command, or the server has no room, so only the device's end stops the copies.
+            $e->throwUnless('NOPERM', 'OOM', StoreException::DISK_FULL);
             $users->revoke($session->user, ['HANDLE', 1, $this->device->handle], 'remember cookie ended');
             return;
         }

@@ -19,7 +19,7 @@ use Symfony\Component\Security\Http\RememberMe\RememberMeDetails;
  *
  * The secret resumes the session. The cookie also has a mark, whose digest is in the session's metadata, and is valid
  * only while a session has that digest. So the cookies of several firewalls can end separately although they share a
- * secret, and the link also works with workers and servers before 0.6.0, which know no secret.
+ * secret, and the link also works for a cookie without a secret.
  *
  * No mark can change at full memory. So the only cookie of a device also ends with its secret: see hasLostSecret().
  */

@@ -2,15 +2,14 @@
 
 declare(strict_types=1);
 
-namespace Cloakroom\Compat;
+namespace Cloakroom\Symfony;
 
 use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\Session;
 use Cloakroom\StoreException;
-use Cloakroom\Symfony\Bags;
 
-/** @internal Converts a Symfony session of version 0.2.0, which stored each bag as one field and recorded no user. */
-final class Symfony020
+/** @internal Converts a stored session that has each bag in one field. The server may not know its user. */
+final class WholeBags
 {
     /**
      * Splits Symfony's bags into fields, and records the user on the server.
@@ -18,7 +17,7 @@ final class Symfony020
      * @param array<mixed> $old
      * @return array<mixed> the session's fields after splitting
      */
-    public static function upgrade(Session $session, array $old): array
+    public static function convert(Session $session, array $old): array
     {
         $fields = Bags::split(Bags::join($old));
         try {
