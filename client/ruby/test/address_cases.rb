@@ -1,11 +1,10 @@
 # frozen_string_literal: true
 
 require "openssl"
-require_relative "read_cases"
 
 # Tests the option record_addresses, and the addresses in device lists.
 module AddressCases
-  include ReadCases
+  include Browsing
 
   # Makes later requests appear to come from +address+, through a proxy.
   def move_to(address, more = {}) = @env = { "REMOTE_ADDR" => "127.0.0.1", "HTTP_X_FORWARDED_FOR" => address, **more }
@@ -61,11 +60,5 @@ module AddressCases
     log_in_and_move(record_addresses: true, meta: ->(request) { { "ip" => request.session[:ip] } })
     visit { |session| session[:ip] = "192.0.2.9" }
     assert_equal ["192.0.2.9"] * 2, [data["ip"], *addresses]
-  end
-
-  def test_addresses_are_not_sent_to_an_old_server
-    log_in_and_move(record_addresses: true)
-    with_an_old_server { assert_includes data, USER }
-    assert_empty addresses
   end
 end

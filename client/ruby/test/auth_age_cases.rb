@@ -6,20 +6,12 @@ require_relative "duplicate_login_cases"
 module AuthAgeCases
   include Browsing
 
-  OLD_SERVER = { "AUTHAGE" => "ERR unknown option 'AUTHAGE'" }.freeze
-
   def let_time_pass = @redis.call("BLPOP", "nothing", 0.01).nil?
 
   def test_authage_ignores_a_stubbed_clock
-    [{}, OLD_SERVER, OLD_SERVER.merge("TIME" => "NOPERM no permission")].each do |errors|
-      revoke && let_time_pass
-      refusing(errors) do
-        visit do |session, cloakroom|
-          Process.stub(:clock_gettime, 1e12) { (session[USER] = 7) && cloakroom.save }
-        end
-      end
-      assert_equal 1, handles.size
-    end
+    revoke && let_time_pass
+    visit { |session, cloakroom| Process.stub(:clock_gettime, 1e12) { (session[USER] = 7) && cloakroom.save } }
+    assert_equal 1, handles.size
   end
 
   def test_begin_login_makes_assigning_the_same_user_a_login

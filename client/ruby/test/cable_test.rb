@@ -24,7 +24,7 @@ class CableTest < Minitest::Test
     browser = DeviseSteps::Device.new(Rails.application).log_in(user).restart
     reasons = Queue.new
     browser.run("HTTP_UPGRADE" => "websocket") { Connection.new(request.env, reasons).send(:handle_open).nil? }
-    browser.run { |cloakroom| cloakroom.client.end_all(user.id) }
+    browser.run { |cloakroom| cloakroom.client.end_all_devices(user.id) }
     Timeout.timeout(30) { assert_equal %w[welcome ended], [reasons.pop, reasons.pop] }
   end
 end

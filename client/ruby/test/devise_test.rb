@@ -55,9 +55,9 @@ class DeviseTest < Minitest::Test
 
   def test_ending_other_or_all_devices_invalidates_their_remember_cookies
     phone = device.log_in(@user)
-    assert_equal(1, phone.run { request.env["cloakroom"].end_others })
+    assert_equal(1, phone.run { request.env["cloakroom"].end_other_devices })
     assert_equal [false, true], [@laptop.in?, phone.restart.in?]
-    refute(phone.run { |cloakroom| current_user && cloakroom.end_all && signed_in?(:user) })
+    refute(phone.run { |cloakroom| current_user && cloakroom.end_all_devices && signed_in?(:user) })
     refute_predicate phone, :in?
   end
 
@@ -69,7 +69,7 @@ class DeviseTest < Minitest::Test
 
   def test_login_after_end_all_does_not_revive_a_copied_remember_cookie
     (copy = device).cookies["remember_user_token"] = @laptop.cookies["remember_user_token"]
-    @laptop.run { |cloakroom| current_user.then { |user| cloakroom.client.end_all(user.id) && sign_in(user) } }
+    @laptop.run { |cloakroom| current_user.then { |user| cloakroom.client.end_all_devices(user.id) && sign_in(user) } }
     assert_equal [false, true], [copy.in?, @laptop.in?]
   end
 
@@ -86,7 +86,7 @@ class DeviseTest < Minitest::Test
     assert_predicate used, :in?
     @client.end_device(@user.id, (handles - before).first)
     refute_predicate used, :in?
-    @client.end_all(@user.id)
+    @client.end_all_devices(@user.id)
     refute_predicate unused, :in?
   end
 
@@ -97,7 +97,7 @@ class DeviseTest < Minitest::Test
     assert_predicate early, :in?
     end_an_unlinked_device
     assert_equal [false, true], [late.in?, early.restart.in?]
-    assert_equal ["revoked"], @client.ended(@user.id).map(&:reason).uniq
+    assert_equal ["revoked"], @client.ended_devices(@user.id).map(&:reason).uniq
   end
 
   def test_remember_cookie_moves_to_the_session_of_a_password_login
@@ -108,7 +108,8 @@ class DeviseTest < Minitest::Test
   end
 
   def test_remember_cookies_of_all_scopes_end_with_the_device
-    [-> { @client.end_device(@user.id, handles.first) }, -> { @client.end_all("admin:#{@admin.id}") }].each do |ending|
+    [-> { @client.end_device(@user.id, handles.first) },
+     -> { @client.end_all_devices("admin:#{@admin.id}") }].each do |ending|
       @laptop.log_in(@user).log_in(@admin)
       ending.call
       refute(@laptop.run { signed_in? })
@@ -121,7 +122,7 @@ class DeviseTest < Minitest::Test
     @laptop.run { sign_out(:admin) }
     assert_equal [true, false], [@laptop.restart.in?, @laptop.run { admin_signed_in? }]
     @laptop.log_in(@admin)
-    @client.end_all(@user.id)
+    @client.end_all_devices(@user.id)
     refute(@laptop.run { signed_in? })
   end
 

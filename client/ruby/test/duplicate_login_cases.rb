@@ -102,20 +102,6 @@ module DuplicateLoginCases
     assert_equal [2, [[USER]] * 2], [ids.uniq.size, ids.map { |id| data(id).keys }]
   end
 
-  def test_duplicate_login_is_found_on_a_server_without_noreuse_for_rotations
-    with_secret
-    log_in
-    real = @redis.method(:call)
-    old = lambda do |*args|
-      next real.call(*args) unless args.first == "SESSION.ROTATE" && args.include?("NOREUSE")
-
-      raise Redis::CommandError, "ERR unknown option 'NOREUSE'"
-    end
-    count = 0
-    @redis.stub(:call, old) { @cookie, = send_twice(true) { |each, store| store.reauth || (each[:n] = count += 1) } }
-    assert_equal [2, 1], [data["n"], handles.size]
-  end
-
   def test_reauth_cannot_revive_an_ended_device
     log_in
     assert_raises(Cloakroom::Session::NoSession) do

@@ -37,7 +37,7 @@ module FaultCases
   def test_non_idempotent_command_replaces_a_dead_connection_first
     log_in
     Redis.new(path: Server::PATH).tap { |other| other.call("CLIENT", "KILL", "ID", @redis.call("CLIENT", "ID")) }.close
-    assert_equal 1, @client.end_all(7)
+    assert_equal 1, @client.end_all_devices(7)
   end
 
   def test_redis_option_accepts_a_redis_client_pool
@@ -51,7 +51,7 @@ module FaultCases
   def test_redis_option_accepts_a_wrapped_client
     @options[:redis] = SimpleDelegator.new(@redis)
     log_in
-    assert_equal(1, visit { |_, cloakroom| cloakroom.end_all })
+    assert_equal(1, visit { |_, cloakroom| cloakroom.end_all_devices })
   end
 
   def test_server_error_has_no_token_and_no_cause
@@ -61,16 +61,23 @@ module FaultCases
     assert_nil error.cause
   end
 
-  def test_unknown_session_command_asks_for_a_newer_server
+  def test_missing_command_or_option_names_the_version
+    advice = ". This needs Cloakroom 0.7.0 or later on all nodes"
     error = assert_raises(Redis::CommandError) { @client.call("SESSION.FUTURE", fill_cart) }
-    assert_includes error.message, "needs a newer Cloakroom"
+    assert_equal "ERR unknown command 'SESSION.FUTURE'#{advice}", error.message
+    ["ERR unknown option 'REASON'", "PARTIAL Some shards have answered, but shard 1 replied: ERR unknown option",
+     "ERR REASON needs version 0.7.0 on all nodes: upgrade 127.0.0.1:1"].each do |reply|
+      error = assert_raises(Redis::CommandError) { refusing("REASON" => reply) { @client.end_all_devices(7) } }
+      assert_equal reply + advice, error.message
+    end
+    refute_includes assert_raises(Redis::CommandError) { @client.call("NONSENSE") }.message, advice
   end
 
   # Error reporters show the output of +inspect+, and so may a NoMethodError.
   def test_inspect_shows_no_token
     log_in
     visit do |session, cloakroom|
-      core = session.exchange.core
+      core = session.request_state.core
       shown = [session[USER], session, session.options, cloakroom, cloakroom.client, core, core.record]
       shown.each { |each| refute_includes each.inspect, @cookie }
     end

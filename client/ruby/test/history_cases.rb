@@ -35,13 +35,6 @@ module HistoryCases
     assert_raises(ArgumentError) { data }
   end
 
-  def test_login_as_another_user_clears_the_previous_label_for_an_older_server
-    @options[:label] = ->(user) { "user #{user}" }
-    log_in
-    logout = commands { visit { |session| session[USER] = 8 } }.find { |args| args.include?("LOGOUT") }
-    assert_equal ["user_label", ""], logout[logout.index("user_label"), 2]
-  end
-
   def test_migrated_session_gets_its_label
     @options.update(take_over: true, label: ->(user) { "user #{user}" })
     @redis.set("rack:session:#{@cookie = SecureRandom.hex(16)}", Marshal.dump(USER => 7))
@@ -62,7 +55,7 @@ module HistoryCases
     refute_includes commands { log_in }.flatten, "SESSION.EXPLAIN"
     visit { |session| session[USER] = 8 }
     visit { |session| session.destroy.then { session[USER] = 9 } }
-    refusing("SESSION.EXPLAIN" => "ERR unknown command") { log_in }
+    refusing("SESSION.EXPLAIN" => "NOPERM no permission") { log_in }
     assert_equal([["replaced by a login"], ["replaced by a login"], [nil]], [7, 8, 9].map { |user| details(user) })
   end
 end

@@ -34,7 +34,7 @@ module ImpersonationCases
   def test_impersonation_needs_the_impersonators_own_session
     log_in_sam
     [@cookie, "none"].each do |cookie|
-      assert_raises(Cloakroom::Session::Gone) { visit(cookie) { |session| session.update(by: "tom", user_id: "ana") } }
+      assert_raises(Cloakroom::Session::NoSession) { visit(cookie) { |own| own.update(by: "tom", user_id: "ana") } }
     end
     assert_equal [{ "user_id" => "sam" }, []], [data, acting_as("ana")]
   end
@@ -95,13 +95,16 @@ module ImpersonationCases
     assert_equal [{ "user_id" => "sam" }, [nil]], [data, acting_as]
   end
 
-  def test_logout_clears_the_customer_for_an_older_server
+  def test_logout_leaves_no_customer_and_no_label
+    @options[:label] = ->(user) { user }
     impersonate
-    logout = commands { visit { |session| session.delete(:user_id) } }.find { |args| args.include?("LOGOUT") }
-    assert_equal [["acting_as", ""], {}], [logout[logout.index("acting_as"), 2], data]
+    visit { |session| session.delete(:user_id) && session[:cart] = 1 }
+    pairs = Cloakroom::Session::Client.method(:pairs)
+    meta = pairs.call(pairs.call(@client.call("SESSION.GET", @cookie))["meta"])
+    assert_equal ["", { "cart" => 1 }], [meta.values_at("acting_as", "user_label").join, data]
   end
 
-  # Such a session belongs to the customer, as all did before version 0.7.0.
+  # Such a session belongs to the customer, as after a migration.
   def test_way_back_from_the_customers_own_session_ends_with_the_employees_revocation
     first, second = Array.new(2) do
       @cookie = nil

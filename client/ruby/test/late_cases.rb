@@ -40,11 +40,11 @@ module LateCases
   def test_write_after_the_response_raises_if_the_session_has_ended
     session = visit { |each| each.tap { each[USER] = 7 } }
     revoke
-    assert_raises(Cloakroom::Session::Gone) { session[:cart] = 1 }
+    assert_raises(Cloakroom::Session::NoSession) { session[:cart] = 1 }
   end
 
   def ways_to_log_out
-    [proc { |session| session.destroy }, proc { |session| session.clear }, proc { |_, cloakroom| cloakroom.end_all },
+    [proc { |session| session.destroy }, proc { |session| session.clear }, proc { |_, store| store.end_all_devices },
      proc { |session| session.options[:drop] = true }, proc { |_, _, warden| warden.logout(:user) }]
   end
 
@@ -78,7 +78,7 @@ module LateCases
     log_in
     session, = socket
     visit { |other| other.options[:reauth] = true }
-    assert_raises(Cloakroom::Session::Gone) { session.send(:load!) }
+    assert_raises(Cloakroom::Session::NoSession) { session.send(:load!) }
     session.delete(USER)
     assert_empty handles
   end

@@ -6,13 +6,13 @@ module LoginCases
 
   def test_login_succeeds_after_end_all_in_the_same_request
     log_in("cart" => 1)
-    visit { |session, cloakroom| session[USER] = 7 if cloakroom.end_all == 1 }
+    visit { |session, cloakroom| session[USER] = 7 if cloakroom.end_all_devices == 1 }
     assert_equal [{ USER => 7 }, 1], [data, handles.size]
   end
 
   def test_login_succeeds_after_the_request_ended_all_sessions_by_user_id
     2.times do
-      visit { |_, _, warden| warden.user.then { @client.end_all(7) } && warden.set_user(7) }
+      visit { |_, _, warden| warden.user.then { @client.end_all_devices(7) } && warden.set_user(7) }
       assert_equal [7, 1], [visit { |_, _, warden| warden.user }, handles.size]
     end
   end
@@ -27,8 +27,8 @@ module LoginCases
 
   def test_device_methods_see_a_login_from_the_same_request
     @client.call("SESSION.CREATE", @client.namespace, 7)
-    assert_equal(1, visit { |_, cloakroom, warden| warden.set_user(7) && cloakroom.end_others })
-    visit { |session, _, warden| warden.set_user(7) && @client.end_all(7, except: session.id) }
+    assert_equal(1, visit { |_, cloakroom, warden| warden.set_user(7) && cloakroom.end_other_devices })
+    visit { |session, _, warden| warden.set_user(7) && @client.end_all_devices(7, except: session.id) }
     assert_equal(["7", 1], visit { |_, cloakroom| [cloakroom.user, handles.size] })
   end
 
@@ -37,7 +37,7 @@ module LoginCases
     @client.call("SESSION.CREATE", @client.namespace, 8)
     before = log_in("cart" => 1)
     visit do |session, cloakroom|
-      (session[USER] = 8) && assert_raises(Cloakroom::Session::LimitReached) do
+      (session[USER] = 8) && assert_raises(Cloakroom::Session::SessionLimit) do
         cloakroom.save
       end
     end
@@ -72,7 +72,7 @@ module LoginCases
   def test_rejected_login_raises_without_an_early_save
     policy("max", 1, "on-limit", "reject")
     log_in
-    assert_raises(Cloakroom::Session::LimitReached) { visit("other") { |session| session[USER] = 7 } }
+    assert_raises(Cloakroom::Session::SessionLimit) { visit("other") { |session| session[USER] = 7 } }
   end
 
   def test_history_reports_why_a_session_ended
@@ -80,8 +80,8 @@ module LoginCases
     log_in
     handle, = handles
     assert @client.end_device(7, handle)
-    why = visit { |_, cloakroom| cloakroom.why }
-    assert_equal [["7", handle, "revoked"], [why]], [why.to_a.first(3), @client.ended(7)]
+    why = visit { |_, cloakroom| cloakroom.why_ended }
+    assert_equal [["7", handle, "revoked"], [why]], [why.to_a.first(3), @client.ended_devices(7)]
     assert_in_delta Time.now, why.ended, 60
   end
 end

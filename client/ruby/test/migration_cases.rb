@@ -70,6 +70,6 @@ module MigrationCases
 
   def test_migration_works_without_session_save
     old_key({ "cart" => 1 })
-    refusing("SESSION.SAVE" => "ERR unknown command 'SESSION.SAVE'") { assert_equal({ "cart" => 1 }, data) }
+    refusing("SESSION.SAVE" => "NOPERM no permission") { assert_equal({ "cart" => 1 }, data) }
   end
 end

@@ -62,16 +62,6 @@ module PassiveCases
     assert_equal [USER], data.keys
   end
 
-  def test_older_server_extends_at_the_read_and_is_asked_once
-    begin_session
-    site = Rack::MockRequest.new(store(->(env) { [200, {}, [env["cloakroom"].ends_in.to_s]] }))
-    refusing("WITHTTL" => "ERR unknown option 'WITHTTL'") do
-      assert_in_delta 1000, site.get("/", "HTTP_COOKIE" => "sid=#{@cookie}").body.to_i, 60
-    end
-    assert_in_delta 1000, ttl, 60
-    refute_includes commands { site.get("/", "HTTP_COOKIE" => "sid=#{@cookie}") }.flatten, "WITHTTL"
-  end
-
   def test_passive_request_neither_ages_flash_messages_nor_starts_a_session_for_a_token
     passively { |session| session[:_csrf_token] = session.id.to_s }
     assert_nil @sent

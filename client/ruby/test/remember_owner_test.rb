@@ -57,11 +57,9 @@ class RememberOwnerTest < Minitest::Test
     assert_predicate @laptop, :in?
   end
 
-  def test_rejected_cookie_fails_no_request_on_an_older_server
+  def test_rejected_cookie_fails_no_request_without_the_right_to_end_it
     @user.update!(remember_created_at: nil)
-    ["ERR wrong number of arguments", "ERR KEEP needs version 0.7.0 on all nodes", "NOPERM no"].each do |error|
-      refusing_secrets(error) { assert_equal false, @laptop.copy(COOKIE).in? }
-    end
+    refusing_secrets("NOPERM no") { assert_equal false, @laptop.copy(COOKIE).in? }
   end
 
   def test_logout_by_the_cookie_alone_needs_no_memory

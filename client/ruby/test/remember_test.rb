@@ -2,15 +2,14 @@
 
 require_relative "devise_steps"
 
-# Cases of RememberTest for cookies and servers without secrets.
-module OlderRememberCases
+# Cases of RememberTest for cookies and accounts without secrets.
+module WithoutSecretCases
   COOKIE = "remember_user_token"
-  OLD_SERVER = "ERR unknown command 'SESSION.REMEMBER'"
+  FORBIDDEN = "NOPERM no permission"
 
   def elements(browser) = browser.run { cookies.signed[COOKIE] }
 
-  # Returns a browser whose cookie is linked as by version 0.5.0.
-  def linked_without_secret = refusing_secrets(OLD_SERVER) { device.log_in(@user) }
+  def linked_without_secret = refusing_secrets(FORBIDDEN) { device.log_in(@user) }
 
   def test_cookie_without_a_secret_gets_one_at_its_next_login
     [linked_without_secret, remembered_elsewhere].each do |browser|
@@ -47,19 +46,17 @@ module OlderRememberCases
   end
 
   def test_cookies_without_a_secret_move_to_the_new_session_together
-    phone = refusing_secrets(OLD_SERVER) { device.log_in(@user).log_in(@admin) }
+    phone = refusing_secrets(FORBIDDEN) { device.log_in(@user).log_in(@admin) }
     assert_equal [true, true], [phone.restart.run { admin_signed_in? }, phone.in?]
   end
 
-  def test_server_or_account_without_secrets_still_ties_the_cookie
-    [OLD_SERVER, "NOPERM no permission", "ERR SESSION.REMEMBER needs version 0.6.0 on all nodes"].each do |error|
-      refusing_secrets(error) do
-        phone = device.log_in(@user)
-        advance(3600)
-        assert_equal [true, true], [phone.restart.in?, @laptop.restart.in?]
-        phone.run { |cloakroom| current_user && cloakroom.end_device(cloakroom.devices.find(&:current).handle) }
-        assert_equal [false, 1], [phone.restart.in?, handles.size]
-      end
+  def test_account_without_secrets_still_ties_the_cookie
+    refusing_secrets(FORBIDDEN) do
+      phone = device.log_in(@user)
+      advance(3600)
+      assert_equal [true, true], [phone.restart.in?, @laptop.restart.in?]
+      phone.run { |cloakroom| current_user && cloakroom.end_device(cloakroom.devices.find(&:current).handle) }
+      assert_equal [false, 1], [phone.restart.in?, handles.size]
     end
   end
 
@@ -75,7 +72,7 @@ end
 # Tests how Devise's "remember me" uses the server's secrets. The walks of tests/stores have overlapping requests.
 class RememberTest < Minitest::Test
   include DeviseSteps
-  include OlderRememberCases
+  include WithoutSecretCases
 
   def test_resuming_keeps_the_device_and_is_no_password_check
     before = handles

@@ -62,4 +62,10 @@ module ResponseCases
       assert_equal values, Marshal.load(Marshal.dump(values))
     end
   end
+
+  def test_queued_job_may_name_the_request_api_visit
+    queued = "\x04\bU:\x1ECloakroom::Session::VisitI\"\x0Ecloakroom\x06:\x06ET"
+    api = Marshal.load(queued) # rubocop:disable Security/MarshalLoad
+    assert_equal [Cloakroom::Session::RequestApi, "cloakroom"], [api.class, api]
+  end
 end

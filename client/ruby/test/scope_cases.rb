@@ -13,7 +13,7 @@ module ScopeCases
 
   def test_second_scope_login_does_not_revive_an_ended_session
     log_in
-    assert_raises(Cloakroom::Session::Gone) do
+    assert_raises(Cloakroom::Session::NoSession) do
       visit do |_, cloakroom, warden|
         @client.call("SESSION.DESTROY", @cookie) if cloakroom.user
         warden.set_user(1, scope: :staff)
@@ -32,14 +32,14 @@ module ScopeCases
 
   def test_end_all_finds_a_user_in_a_second_scope
     cookies = [log_in && @cookie, log_in_both, log_in_both]
-    assert_equal [0, 1], [@client.end_all("staff:"), @client.end_all("staff:1", except: @cookie)]
+    assert_equal [0, 1], [@client.end_all_devices("staff:"), @client.end_all_devices("staff:1", except: @cookie)]
     assert_equal([1, 0, 2], cookies.map { |cookie| data(cookie).size })
   end
 
   def test_end_all_keeps_a_session_after_that_scope_has_logged_out
     log_in_both
     visit { |_, _, warden| warden.logout(:staff) }
-    assert_equal [0, [USER]], [@client.end_all("staff:1"), data.keys]
+    assert_equal [0, [USER]], [@client.end_all_devices("staff:1"), data.keys]
   end
 
   def test_second_scope_is_indexed_for_as_long_as_the_session_lives

@@ -33,19 +33,19 @@ module UserCases
     [7, :ann, 7.5, true, Uuid.new(1), ObjectId.new].each do |id|
       visit { |session| session[:account] = id }
       assert_equal(id.to_s, visit { |_, cloakroom| cloakroom.user })
-      assert_equal [1, 1], [@client.devices(id).size, @client.end_all(id)]
+      assert_equal [1, 1], [@client.devices(id).size, @client.end_all_devices(id)]
     end
   end
 
   def test_end_all_rejects_a_record_without_an_id
     records = [Class.new, Struct.new(:mail, :name)].map { |type| Class.new(type) { def to_s = "Ana" }.new }
     [*records, Struct.new(:mail).new("ana@"), { name: "Ana" }, nil].each do |record|
-      assert_raises(ArgumentError) { @client.end_all(record) }
+      assert_raises(ArgumentError) { @client.end_all_devices(record) }
     end
   end
 
   def test_client_methods_reject_a_record_in_place_of_a_user_id
-    [[:devices], [:end_all], [:ended], [:end_device, "handle"]].each do |name, *more|
+    [[:devices], [:end_all_devices], [:ended_devices], [:end_device, "handle"]].each do |name, *more|
       assert_raises(ArgumentError) { @client.public_send(name, Account.new(1), *more) }
     end
   end

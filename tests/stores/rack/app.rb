@@ -73,7 +73,7 @@ class Site
   def save
     @cloakroom&.save
     json({})
-  rescue Cloakroom::Session::LimitReached, Cloakroom::Session::Blocked, Cloakroom::Session::Gone
+  rescue Cloakroom::Session::SessionLimit, Cloakroom::Session::Blocked, Cloakroom::Session::NoSession
     json({}, 409)
   end
 
@@ -105,21 +105,21 @@ class Site
     case path
     when "/devices" then json(@cloakroom.devices.map { |device| device.meta.merge(device.to_h) })
     when "/reauth" then reauth
-    when "/reset" then @cloakroom.client.end_all(params["user"]).then { log_in }
+    when "/reset" then @cloakroom.client.end_all_devices(params["user"]).then { log_in }
     when "/why" then json(why)
     when "/ends" then json({ seconds: @cloakroom.ends_in })
     else json({}, act(path) ? 200 : 404)
     end
   end
 
-  def why = { reason: nil }.merge(@cloakroom.why.to_h.slice(:reason, :detail).compact)
+  def why = { reason: nil }.merge(@cloakroom.why_ended.to_h.slice(:reason, :detail).compact)
 
   def act(path)
     case path
     when "/incr" then @cloakroom.increment("count")
     when "/end" then @cloakroom.end_device(params["handle"], reason: params["reason"])
-    when "/end-others" then @cloakroom.end_others(reason: params["reason"])
-    when "/end-all" then @cloakroom.end_all(reason: params["reason"])
+    when "/end-others" then @cloakroom.end_other_devices(reason: params["reason"])
+    when "/end-all" then @cloakroom.end_all_devices(reason: params["reason"])
     when "/update-all"
       @cloakroom.client.update_all_devices(params["user"], set: { params["key"] => params["value"] })
     else return false

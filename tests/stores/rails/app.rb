@@ -135,15 +135,15 @@ class DevicesController < ApplicationController
 
   def end = cloakroom.end_device(params[:handle], reason: params[:reason])
 
-  def end_others = cloakroom.end_others(reason: params[:reason])
+  def end_others = cloakroom.end_other_devices(reason: params[:reason])
 
-  def end_all = cloakroom.end_all(reason: params[:reason])
+  def end_all = cloakroom.end_all_devices(reason: params[:reason])
 
-  def reset = cloakroom.client.end_all(params[:user]).then { warden.set_user(params[:user]) }
+  def reset = cloakroom.client.end_all_devices(params[:user]).then { warden.set_user(params[:user]) }
 
   def update_all = cloakroom.client.update_all_devices(params[:user], set: { params[:key] => params[:value] })
 
-  def why = render(json: { reason: nil }.merge(cloakroom.why.to_h.slice(:reason, :detail).compact))
+  def why = render(json: { reason: nil }.merge(cloakroom.why_ended.to_h.slice(:reason, :detail).compact))
 
   def ends
     cloakroom.passive! # after the session was read

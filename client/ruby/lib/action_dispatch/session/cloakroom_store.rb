@@ -36,7 +36,7 @@ module ActionDispatch
 
       def initialize(app, options = {})
         statuses = ExceptionWrapper.rescue_responses
-        %w[LimitReached Blocked Gone Replaced].map { |name| "Cloakroom::Session::#{name}" }.each do |name|
+        %w[SessionLimit Blocked NoSession Replaced].map { |name| "Cloakroom::Session::#{name}" }.each do |name|
           statuses[name] = :conflict unless statuses.key?(name)
         end
         @devise = defined?(::Devise)

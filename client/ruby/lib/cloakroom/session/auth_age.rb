@@ -15,8 +15,6 @@ module Cloakroom
       # The whole milliseconds since +began+, which is an AuthAge.now.
       def self.since(began) = (now - began).floor
 
-      def self.unix_milliseconds = CLOCK.call(Process::CLOCK_REALTIME, :millisecond)
-
       # Converts a Time to an argument for AUTHAT, which must be positive.
       def self.milliseconds(time) = [(time.to_r * 1000).ceil, 1].max
     end

@@ -31,7 +31,8 @@ module Cloakroom
       REQUEST_META = [*PRIVATE_META, Meta::ACTING_AS, Meta::LABEL].freeze
       PASSWORD_CHANGED = "password changed"
       TIMES = %i[created seen deadline ended].freeze
-      private_constant :TIMES
+      EXPLAIN_PAUSE_MS = 60_000
+      private_constant :TIMES, :EXPLAIN_PAUSE_MS
 
       attr_reader :namespace, :connection, :reader, :users, :codec
 
@@ -117,10 +118,14 @@ module Cloakroom
         connection.insist("SESSION.REVOKE", namespace, user, "HANDLE", handles.size, *handles)
       end
 
-      # Tells the history why the store or the framework has just logged a session out. This never fails.
+      # Tells the history why the store or the framework has just logged a session out. This never fails. If the
+      # account lacks the command, it is not sent again for a minute.
       def explain(token, text)
-        connection.compat.if_explain_supported { connection.call("SESSION.EXPLAIN", token, text, "NS", namespace) }
-      rescue Redis::BaseError
+        return if @explain_forbidden_at && AuthAge.since(@explain_forbidden_at) < EXPLAIN_PAUSE_MS
+
+        connection.call("SESSION.EXPLAIN", token, text, "NS", namespace)
+      rescue Redis::BaseError => e
+        @explain_forbidden_at = AuthAge.now if Connection.forbidden?(e)
         nil
       end
 
@@ -133,11 +138,6 @@ module Cloakroom
         endings = connection.call("SESSION.ENDED", namespace, Users.name_of(user))
         endings.map { |reply| build(Ending, reply) }.reject { |ending| ending.meta.key?(PROBE) }
       end
-
-      # Aliases for the method names of version 0.3.0.
-      alias end_all end_all_devices
-      alias why why_ended
-      alias ended ended_devices
 
       # Sends any command, at most once.
       def call(*args) = connection.once(*args)
@@ -165,9 +165,7 @@ module Cloakroom
 
       def revoke(user, which, reason, default_reason)
         text = Meta.short_text(reason)
-        connection.compat.with_reason(text.empty? ? default_reason : text) do |option|
-          call("SESSION.REVOKE", namespace, user, *which, *option)
-        end
+        call("SESSION.REVOKE", namespace, user, *which, "REASON", text.empty? ? default_reason : text)
       end
 
       # Maps a request's next id, which the server does not know yet, to the stored token.

@@ -2,36 +2,31 @@
 
 require "redis"
 require_relative "auth_age"
-require_relative "compat/older_servers"
 require_relative "low_level_client"
 
 module Cloakroom
   module Session
     # Raised when a login would exceed the user's session limit.
-    class LimitReached < Redis::CommandError; end
+    class SessionLimit < Redis::CommandError; end
 
     # Raised when a blocked user tries to log in.
     class Blocked < Redis::CommandError; end
 
     # Raised when the session has ended, or its user was logged out, since the request began.
-    class Gone < Redis::CommandError
+    class NoSession < Redis::CommandError
       # Whether "log out everywhere" has refused the request's login.
       def revoked? = message.start_with?("REVOKED")
     end
 
     # Raised when the session's token has been replaced by a newer one.
-    class Replaced < Gone
+    class Replaced < NoSession
       def seconds_ago = message[/\d+/].to_i / 1000.0
     end
-
-    # Aliases that match the manual and the packages for other languages.
-    SessionLimit = LimitReached
-    NoSession = Gone
 
     # Sends commands through a Redis or a pool. Its three methods differ in what happens when a reply is lost: #once
     # never resends the command, #call leaves that to the Redis client, and #insist keeps resending it.
     class Connection
-      ERRORS = { "SESSLIMIT" => LimitReached, "BLOCKED" => Blocked, "NOSESSION" => Gone, "REVOKED" => Gone,
+      ERRORS = { "SESSLIMIT" => SessionLimit, "BLOCKED" => Blocked, "NOSESSION" => NoSession, "REVOKED" => NoSession,
                  "REPLACED" => Replaced }.freeze
       # Seconds between attempts while a login moves the session to another shard.
       TRYAGAIN_PAUSES = [0.01, 0.05, 0.25].freeze
@@ -41,16 +36,14 @@ module Cloakroom
       TOKEN_BYTES_MIN = 22
       REVOKED_ADVICE = "If another service or a job has reset the password during this request, " \
                        'call env["cloakroom"].begin_login after it'
-      UNAVAILABLE = /\A(?:ERR (?:unknown command|this is not a Cloakroom)|NOPERM)|needs version/
+      # The errors of a server, or of a cluster with a node, that lacks a command or option of version 0.7.0.
+      UNSUPPORTED = /ERR unknown (?:command|option)|arguments for 'session\.forget|0\.[2-7]\.0 on all nodes/i
       REFUSAL = /\A(?:SESSLIMIT|BLOCKED|REVOKED|QUOTA|OOM|MISCONF)\b/
       private_constant :ERRORS, :TRYAGAIN_PAUSES, :RESEND_SECONDS, :RESEND_PAUSE, :TOKEN_BYTES_MIN, :REVOKED_ADVICE,
-                       :UNAVAILABLE, :REFUSAL
+                       :UNSUPPORTED, :REFUSAL
 
-      # The fallbacks for older servers.
-      attr_reader :compat
-
-      # Whether +error+ says that the server, a node of its cluster or the account lacks the command.
-      def self.command_unavailable?(error) = UNAVAILABLE.match?(error.message)
+      # Whether +error+ says that the account lacks the command.
+      def self.forbidden?(error) = error.message.start_with?("NOPERM")
 
       # Whether +error+ says that the server works, but does not admit this login or has no space for this write.
       def self.refusal?(error) = REFUSAL.match?(error.message)
@@ -60,7 +53,6 @@ module Cloakroom
 
       def initialize(redis)
         @redis = redis
-        @compat = Compat::OlderServers.new(self)
       end
 
       # Sends an idempotent command, which the Redis client may resend.
@@ -124,22 +116,20 @@ module Cloakroom
       def send_with_fresh_options(args, began)
         execute(args) do |redis, bytes|
           ping(redis) if redis.respond_to?(:connected?) && !redis.connected?
-          redis.without_reconnect do
-            with_login_time(redis, began) { |option| redis.call(*bytes, *option) }
-          end
+          redis.without_reconnect { redis.call(*bytes, *login_time(began)) }
         end
-      rescue Gone => e
+      rescue NoSession => e
         raise unless e.revoked?
 
-        raise Gone, "#{e.message}. #{REVOKED_ADVICE}", cause: nil
+        raise NoSession, "#{e.message}. #{REVOKED_ADVICE}", cause: nil
       end
 
-      # Yields the option that tells the server when a login +began+.
-      def with_login_time(redis, began, &block)
+      # The option that tells the server when a login +began+.
+      def login_time(began)
         case began
-        when nil then yield []
-        when Time then yield ["AUTHAT", AuthAge.milliseconds(began)]
-        else compat.with_auth_age(redis, began, &block)
+        when nil then []
+        when Time then ["AUTHAT", AuthAge.milliseconds(began)]
+        else ["AUTHAGE", AuthAge.since(began)]
         end
       end
 
@@ -158,7 +148,7 @@ module Cloakroom
           retry
         end
         # The cause is dropped, because redis-client's error contains the whole command, including its token.
-        raise ERRORS.fetch(code, e.class), without_tokens(reply, bytes), cause: nil
+        raise ERRORS.fetch(code, e.class), explained(reply, bytes), cause: nil
       end
 
       def error_reply?(error) = error.is_a?(Redis::CommandError) || error.cause.respond_to?(:command)
@@ -171,16 +161,22 @@ module Cloakroom
         end
       end
 
-      # Removes tokens from an error. Unlike Cloakroom, Redis quotes the arguments of an unknown session command.
+      # Says so if the server is the wrong one. Unlike Cloakroom, Redis quotes an unknown session command's arguments.
+      def explained(reply, args)
+        if reply.match?(/\AERR unknown command .SESSION\./i) && !reply.include?("with: (redacted)")
+          return "ERR this is not a Cloakroom server: it has no #{args.first}. " \
+                 "Connect the session store to cloakroom-server instead of Redis or Valkey"
+        end
+
+        message = without_tokens(reply, args)
+        is_unsupported = args.first.match?(/\ASESSION\./i) && UNSUPPORTED.match?(reply)
+        is_unsupported ? "#{message}. This needs Cloakroom 0.7.0 or later on all nodes" : message
+      end
+
       def without_tokens(reply, args)
         message = reply.partition(", with args").first
         args.each { |arg| message.gsub!(arg, "(redacted)") if arg.bytesize >= TOKEN_BYTES_MIN }
-        message.force_encoding(Encoding::UTF_8).scrub!
-        return message unless reply.match?(/\AERR unknown command .SESSION\./i)
-        return "#{message}: this store needs a newer Cloakroom server" if reply.include?("with: (redacted)")
-
-        "ERR this is not a Cloakroom server: it has no #{args.first}. " \
-          "Connect the session store to cloakroom-server instead of Redis or Valkey"
+        message.force_encoding(Encoding::UTF_8).scrub
       end
 
       def borrow(&block)

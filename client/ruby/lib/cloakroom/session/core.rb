@@ -148,7 +148,7 @@ module Cloakroom
         # The application may already have seen the user's next id, so the anonymous session takes it over.
         @next_ids[nil] = @next_ids.delete(user)
         @storage.remove_user(keys)
-      rescue Gone
+      rescue NoSession
         log_out
       end
 
@@ -159,7 +159,7 @@ module Cloakroom
         @storage.remove_scope(keys)
       rescue Redis::CommandError => e
         # On a full disk, only the end of the whole session can log that scope out.
-        raise unless e.is_a?(Gone) || Connection.disk_full?(e)
+        raise unless e.is_a?(NoSession) || Connection.disk_full?(e)
 
         log_out
       end
@@ -217,9 +217,9 @@ module Cloakroom
         end
       end
 
-      # Stores everything, and returns whether the response must set the cookie. Raises Gone if another request has
+      # Stores everything, and returns whether the response must set the cookie. Raises NoSession if another request has
       # ended the session or its login. A login with a credential then starts a new session instead, but it too raises
-      # Gone if its user was logged out everywhere after the credential's check began.
+      # NoSession if its user was logged out everywhere after the credential's check began.
       #   seconds     the cookie lifetime that the application has set, if any; 0 lasts until the browser closes
       #   keep_empty  stores a new session even if it has no data
       def commit(data, seconds: nil, keep_empty: false)

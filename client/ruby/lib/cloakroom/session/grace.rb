@@ -13,15 +13,12 @@ module Cloakroom
     # data", a replaced id must not reveal what is written from then on. Each write therefore saves the values that it
     # overwrites in a snapshot per replaced id, and requests with that id read the saved values instead.
     #
-    # The snapshots are stored in the lifetime field (Lifetime::FIELD), because older versions of this gem would expose
-    # a new field to applications. The field's format is:
+    # The snapshots are stored in the lifetime field (Lifetime::FIELD), whose format is:
     #
     #   cookie_resend_time[:id_digest ...][:~snapshot;...] [custom_lifetime]
     #
     # A snapshot is "id_digest,expiry,name.value,...", with names and values in Base64, and no ".value" for an absent
     # key. When a snapshot is deleted, its digest is prefixed with "!", and that id no longer opens the session.
-    # Versions 0.3.0 and 0.4.0 keep existing snapshots but add none. Version 0.2.0 reads only the resend time and the
-    # lifetime.
     class Grace
       # The snapshot for one replaced id. +fields+ has the values that requests with that id read instead of the current
       # ones, with nil for an absent key. +expiry+ is the Unix time after which the snapshot can be deleted.
@@ -53,8 +50,7 @@ module Cloakroom
           digest, *rest = text.split(",", -1)
           [digest, Snapshot.parse(*rest)]
         end
-        # An older worker may have dropped a digest and kept its snapshot.
-        new((snapshots.keys - digests) + digests, snapshots)
+        new(digests, snapshots)
       end
 
       # Returns the lifetime field without the replaced ids and their snapshots.

@@ -14,7 +14,7 @@ module Cloakroom
       # Returns the names of the updated fields. +own+ names those that this request has updated, and so may write
       # again.
       def learn_updates(own = [])
-        reply = compat.if_seen_supported { peek("SEEN", @seen) }
+        reply = peek("SEEN", @seen)
         names = @updated.to_a
         if reply
           @seen = reply["version"]
@@ -37,8 +37,8 @@ module Cloakroom
 
       private
 
-      # Yields the arguments of a write, with the option SEEN.
-      def keeping_updates(args, &block) = compat.with_seen(args, @seen, &block)
+      # The option with which a write leaves out the updated fields.
+      def seen_option = @seen ? ["SEEN", @seen] : []
     end
   end
 end

@@ -5,11 +5,11 @@ module Cloakroom
     # The entry in a session's metadata that describes its linked remember cookies. Its value is one of:
     #
     #   "LINK_ID secret SINCE SECONDS"  the cookies last SECONDS, and contain the session's secret. SINCE is the Unix
-    #                                   time at which the session got the link id. Version 0.6.0 omits it
-    #   "LINK_ID SECONDS"               no secret, because the server or the account lacks SESSION.REMEMBER
+    #                                   time at which the session got the link id. It may be missing
+    #   "LINK_ID SECONDS"               no secret, because the account lacks SESSION.REMEMBER
     #   ""                              no cookie is linked
     #
-    # The link id is also in the cookies. Workers before version 0.6.0 read only the first and the last part.
+    # The link id is also in the cookies.
     module LinkMeta
       KEY = "cloakroom.remember"
       UNLINKED = ""

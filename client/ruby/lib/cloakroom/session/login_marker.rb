@@ -19,7 +19,7 @@ module Cloakroom
       def store(seconds)
         @client.connection.call("SESSION.PUT", @client.namespace, id, "", "NX", "IDLE", seconds)
         @client.connection.call("SESSION.DESTROY", id, "NS", @client.namespace)
-      rescue Gone, Redis::BaseError
+      rescue NoSession, Redis::BaseError
         nil # The login is stored, and must get its cookie.
       end
 
@@ -27,7 +27,7 @@ module Cloakroom
       def exists?
         @client.connection.call("SESSION.PUT", @client.namespace, id, "", "XX")
         false
-      rescue Gone
+      rescue NoSession
         true
       rescue Redis::BaseError
         false

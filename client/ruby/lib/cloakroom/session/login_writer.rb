@@ -50,7 +50,7 @@ module Cloakroom
         return join_duplicate(duplicate, wanted) if duplicate
 
         # By the rule "what has ended stays ended", a session that has ended cannot vouch for its user any more.
-        raise Gone, "the session has ended" if @record.id_unusable? && !@login.valid_without?(@record)
+        raise NoSession, "the session has ended" if @record.id_unusable? && !@login.valid_without?(@record)
 
         fields = ConcurrentChanges.new(@record, current, @login).apply_concurrent_changes(wanted)
         start_new_session(id, wanted, fields)
@@ -71,7 +71,7 @@ module Cloakroom
       # Returns nil if the session has ended or has got another id since the request read it.
       def rotate_session(id, wanted)
         Result.new(record: rotate(@record, id, wanted), outcome: :rotated, ends_previous: false)
-      rescue Gone => e
+      rescue NoSession => e
         raise if e.revoked?
 
         nil

@@ -17,11 +17,6 @@ module Cloakroom
         Client.text(name) unless name.nil? || name.empty?
       end
 
-      # The entries of +meta+ that a logout empties, with empty values. Servers before 0.7.0 need to be sent them.
-      def self.after_logout(meta)
-        meta.slice(ACTING_AS, LABEL).reject { |_, value| value.empty? }.transform_values { "" }
-      end
-
       # Cuts a label or a reason to what the server takes, at the end of a character.
       def self.short_text(value)
         text = value.to_s

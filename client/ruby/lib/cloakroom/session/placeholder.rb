@@ -18,7 +18,7 @@ module Cloakroom
       def store(previous, successor, seconds)
         handle = successor.handle || successor.latest.handle
         meta = Record.counted("META", { "user" => successor.user, "handle" => handle })
-        previous.remove_user({}, *Record.counted("META", Meta.after_logout(previous.private_meta))) if previous.user
+        previous.remove_user({}) if previous.user
         previous.rotate(id, nil, {}, "REAUTH", "IDLE", seconds, *meta)
       rescue Redis::BaseError
         previous.destroy

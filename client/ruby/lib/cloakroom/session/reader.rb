@@ -23,28 +23,25 @@ module Cloakroom
       # Reads a session. Returns nil, or these binary strings: user, version, handle, number of metadata pairs, the
       # pairs, and the fields' names and values.
       def read(token, options = [])
-        @connection.compat.with_joined(@namespace, token, options) { read_joined(token, options) }
+        reply = @connection.call(GET, token, JOINED, *options, NS, @namespace)
+        # The server sends an array instead of one string if it finds no separator that the session does not contain.
+        return reply&.map(&:b) unless reply.is_a?(String)
+
+        split(reply.force_encoding(Encoding::BINARY))
       end
 
       # Like #read, but does not extend the session. If that is due, yields the milliseconds that the session has left.
-      # An older server extends it at once.
       def read_unextended(token, options)
-        return read(token, options) if @connection.compat.server_before_v07?
-
-        elements = read_joined(token, options + NO_EXTEND)
+        elements = read(token, options + NO_EXTEND)
         return unless elements
 
         ttl = elements.delete_at(3)
         quiet = elements.delete_at(3)
         yield ttl.to_i if quiet == "0"
         elements
-      rescue Redis::CommandError => e
-        raise unless @connection.compat.learn_server_before_v07(e)
-
-        read(token, options)
       end
 
-      # The Revision of a user's session, or nil. This does not extend the session, and needs version 0.5.0.
+      # The Revision of a user's session, or nil. This does not extend the session.
       def by_handle(user, handle)
         reply = @connection.call("SESSION.READ", @namespace, user, handle)
         return unless reply
@@ -54,14 +51,6 @@ module Cloakroom
       end
 
       private
-
-      # The server sends an array instead of one string if it finds no separator that the session does not contain.
-      def read_joined(token, options)
-        reply = @connection.call(GET, token, JOINED, *options, NS, @namespace)
-        return reply&.map(&:b) unless reply.is_a?(String)
-
-        split(reply.force_encoding(Encoding::BINARY))
-      end
 
       # Splits a JOINED reply, whose first byte is the separator. A space needs a regexp, because String#split treats a
       # single space as any run of whitespace.

@@ -95,13 +95,13 @@ module Cloakroom
         nil
       end
 
-      # Fetches the latest Revision, after a write has met a conflict. Raises Gone if the session has ended, or if its
-      # user was logged out, which gives it another handle.
+      # Fetches the latest Revision, after a write has met a conflict. Raises NoSession if the session has ended, or if
+      # its user was logged out, which gives it another handle.
       def latest
         elements = read
         revision = Revision.parse(elements) if elements
         is_same_login = revision && (handle.nil? || handle == revision.handle)
-        raise Gone, "the session has ended" unless is_same_login
+        raise NoSession, "the session has ended" unless is_same_login
 
         @state = State::SUPERSEDED if revision.grace.state_of(snapshot_id)
         learn_updates
@@ -131,8 +131,6 @@ module Cloakroom
 
       private
 
-      def compat = @connection.compat
-
       def copy = Record.new(@client, token)
 
       def call(*args) = @connection.call(*command(*args))
@@ -152,9 +150,9 @@ module Cloakroom
 
       # Like #read_details, but neither extends the session nor counts as token reuse.
       def peek(*options)
-        options += NO_REUSE unless socket_access? || compat.server_before_v04?
+        options += NO_REUSE unless socket_access?
         read_details("NOTOUCH", *options)
-      rescue Gone
+      rescue NoSession
         nil
       end
 

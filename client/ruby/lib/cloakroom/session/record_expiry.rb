@@ -10,18 +10,18 @@ module Cloakroom
       # Does what the read has left undone. A session that has ended or has another id needs no extension.
       def extend_idle_timeout(connection = @connection)
         connection.call(*command("GET", "NODATA", "NOREUSE")) unless id_unusable?
-      rescue Gone
+      rescue NoSession
         nil
       end
 
       # Returns the seconds until the session ends, or nil if it has ended. This extends nothing, but with +as_extended+
       # it answers as if it had.
       def seconds_left(as_extended:)
-        times = compat.with_ttl { |option| peek(*option) } if token && !id_unusable?
+        times = peek("WITHTTL") if token && !id_unusable?
         return unless times
 
-        deadline, seen, absolute = times.values_at("deadline", "seen", "abs")
-        now = times.key?("ttl") ? deadline - times["ttl"] : AuthAge.unix_milliseconds
+        deadline, seen, absolute, ttl = times.values_at("deadline", "seen", "abs", "ttl")
+        now = deadline - ttl
         deadline = [deadline + now - seen, absolute].min if as_extended && ttl_at_read
         (deadline - now) / 1000.0
       end

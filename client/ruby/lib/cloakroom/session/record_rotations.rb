@@ -49,7 +49,7 @@ module Cloakroom
       # with this record. After an error reply nothing goes on: the save fails, or Core#reset ends the session.
       def rotate_to(id, args, began = nil)
         check_token
-        reply = keeping_updates(args) { |all_args| send_rotation(command("ROTATE", "TO", id, *all_args), began) }
+        reply = send_rotation(command("ROTATE", "TO", id, *args, *seen_option), began)
         Client.pairs(reply)
       rescue Replaced
         mark_replaced
@@ -64,9 +64,7 @@ module Cloakroom
       # its changes that way. So the first attempt has NOREUSE. As in Reader::PEEK, an old id that is replaced already
       # then gets REPLACED, which here reveals the duplicate. A resend leaves it out, to be accepted as a repeat.
       def send_rotation(args, began)
-        compat.with_no_reuse(read_session: -> { read }) do |no_reuse|
-          @connection.insist(*args, despite: UNCONFIRMED, began: began, first_attempt_option: no_reuse)
-        end
+        @connection.insist(*args, despite: UNCONFIRMED, began: began, first_attempt_option: "NOREUSE")
       end
     end
   end

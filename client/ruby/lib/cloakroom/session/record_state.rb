@@ -25,7 +25,7 @@ module Cloakroom
       # Whether the session lives on although no rotation has replaced its id, as after SESSION.RESUME. Call this once
       # the id is known to be invalid.
       def resumed_elsewhere?
-        return false if @replaced || compat.server_before_v04?
+        return false if @replaced
 
         device_exists?
       end
@@ -79,7 +79,7 @@ module Cloakroom
       def fields_by_handle
         @client.reader.by_handle(user, handle)&.fields
       rescue Redis::CommandError => e
-        raise unless Connection.command_unavailable?(e)
+        raise unless Connection.forbidden?(e)
 
         nil
       end
@@ -94,7 +94,7 @@ module Cloakroom
 
       def destroy_by_handle = @client.log_out_handles(user, [handle]).positive?
 
-      # Raises Gone instead of sending an id that is known to be invalid, which could count as token reuse.
+      # Raises NoSession instead of sending an id that is known to be invalid, which could count as token reuse.
       def check_token
         raise Replaced, "the session has another id" if @replaced
 

@@ -8,7 +8,7 @@ module Cloakroom
     # safe to resend, except for #increment, which is never resent.
     #
     # A write never brings back what another request has ended, by the rule "what has ended stays ended". It raises
-    # Gone, or its subclass Replaced:
+    # NoSession, or its subclass Replaced:
     #
     #   The other request's logout         Its command          The reply to this request's write
     #   Core#log_out                       SESSION.DESTROY      NOSESSION
@@ -16,7 +16,7 @@ module Cloakroom
     #   Core#reset, once it has finished   SESSION.DESTROY      NOSESSION
     #   Core#remove_user, keeping the id   SESSION.SET LOGOUT   VERCONFLICT
     #
-    # #with_logout_check turns VERCONFLICT into Gone, and so does Record#latest for a ConditionalWrite.
+    # #with_logout_check turns VERCONFLICT into NoSession, and so does Record#latest for a ConditionalWrite.
     module RecordWrites
       # Creates the session. With NX, it is safe to resend after a lost reply: the server then answers nil, and
       # #already_existed? is true. If no reply arrives at all, the connection error fails the request. The browser keeps
@@ -38,7 +38,7 @@ module Cloakroom
       # Whether #create has found a session under its id.
       def already_existed? = @already_existed
 
-      # Records a further password check, and keeps the data. Raises Gone if the user was revoked after +began+.
+      # Records a further password check, and keeps the data. Raises NoSession if the user was revoked after +began+.
       def confirm_login(began) = @connection.insist("SESSION.PUT", @client.namespace, token, user, "XX", began: began)
 
       # Makes +fields+ the ones from which later writes take their difference.
@@ -198,10 +198,10 @@ module Cloakroom
 
       def send_set(args)
         check_token
-        keeping_updates(args) { |all_args| call("SET", *all_args) }
+        call("SET", *args, *seen_option)
       end
 
-      # Yields the arguments of a write, and raises Gone if the user was logged out since this request read the session.
+      # Yields the arguments of a write. Raises NoSession if the user was logged out since the request read the session.
       #
       # Once a session's user has been removed, the server answers each write that names no version with VERCONFLICT. So
       # the write is sent again with the version that this request knows. If the request has read the session after the
@@ -219,7 +219,7 @@ module Cloakroom
       rescue Redis::CommandError => e
         raise unless e.message.start_with?("VERCONFLICT")
 
-        raise Gone, "the session has been logged out"
+        raise NoSession, "the session has been logged out"
       end
     end
   end

@@ -2,8 +2,8 @@
 
 module Cloakroom
   module Session
-    # The server's commands for the secrets of remember cookies. Each returns nil if the server or the account
-    # lacks it. Any other error is raised, so that an outage does not look like an ended secret.
+    # The server's commands for the secrets of remember cookies. Each returns nil if the account lacks it. Any other
+    # error is raised, so that an outage does not look like an ended secret.
     class Secrets
       def initialize(client, namespace = client.namespace)
         @client = client
@@ -28,11 +28,11 @@ module Cloakroom
         remember(token, seconds)
       end
 
-      # Whether the server says that the secret has ended. It is false if the server cannot be asked.
+      # Whether the server says that the secret has ended. It is false if the account may not ask.
       def ended?(secret)
         @client.connection.insist("SESSION.RESUME", @namespace, secret, "PEEK").nil?
       rescue Redis::CommandError => e
-        raise unless Connection.command_unavailable?(e)
+        raise unless Connection.forbidden?(e)
 
         false
       end
@@ -55,9 +55,7 @@ module Cloakroom
       def forget(secret) = call("SESSION.FORGET", @namespace, secret) == 1
 
       # Ends the secret. A session whose id has timed out ends with it, but a running one stays.
-      def end_secret(secret)
-        @client.connection.compat.if_forget_keep_supported { call("SESSION.FORGET", @namespace, secret, "KEEP") }
-      end
+      def end_secret(secret) = call("SESSION.FORGET", @namespace, secret, "KEEP")
 
       private
 
@@ -69,7 +67,7 @@ module Cloakroom
       def call(*args)
         @client.connection.insist(*args)
       rescue Redis::CommandError => e
-        raise unless Connection.command_unavailable?(e)
+        raise unless Connection.forbidden?(e)
 
         nil
       end

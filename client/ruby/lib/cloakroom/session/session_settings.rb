@@ -23,10 +23,9 @@ module Cloakroom
         settings
       end
 
+      # The server empties the customer and the label by itself.
       def after_logout
-        settings = SessionSettings.new(@config, @browser, private_meta: @private_meta)
-        Meta.after_logout(@private_meta).each { |name, value| settings[name] = value }
-        settings
+        SessionSettings.new(@config, @browser, private_meta: @private_meta.except(Meta::ACTING_AS, Meta::LABEL))
       end
 
       # Reads an entry of the private metadata.

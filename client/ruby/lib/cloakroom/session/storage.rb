@@ -56,7 +56,7 @@ module Cloakroom
       # Stores a new anonymous session. A late request may not, by the rule "a replaced id starts no session".
       def create(id, wanted)
         Invariant.check(record.token.nil?, "only a request without a session creates one")
-        raise Gone, "the browser has a newer session id" unless request_cookie.may_start_session?
+        raise NoSession, "the browser has a newer session id" unless request_cookie.may_start_session?
 
         @record = record.blank.create(id, nil, settings.with_lifetime_field(wanted), *settings.options_for_new_id(nil))
         settings.fit_lifetime(record)
@@ -101,7 +101,7 @@ module Cloakroom
       # twice", a request whose duplicate was faster continues in that one's session.
       def switch_user(id, wanted)
         renew(id, wanted, 0)
-      rescue Gone
+      rescue NoSession
         duplicate = request_cookie.find_recent_duplicate(record.user) if id == request_cookie.derived_id(record.user)
         raise unless duplicate && Meta.acting_as(duplicate.private_meta) == settings.acting_as
 
@@ -134,7 +134,6 @@ module Cloakroom
         @delivery.mark_delivered(found)
         request_cookie.use_resumed_id(found.token)
         settings.force_write
-        settings.acting_as = nil # Servers before 0.7.0 do not clear it by themselves.
         settings.fit_lifetime(found) unless found.id_unusable?
       end
 
@@ -220,10 +219,10 @@ module Cloakroom
       end
 
       # If two requests renew the same id, the server refuses the second. That one still saves its changes, but gets no
-      # new id, by the rule "a superseded request can finish". If the session has ended, that save raises Gone too.
+      # new id, by the rule "a superseded request can finish". If the session has ended, that save raises NoSession too.
       def renew_with_grace(id, grace, fields, options)
         record.renew(id, grace, fields, *options)
-      rescue Gone
+      rescue NoSession
         record.update(fields, *options, grace: grace)
       end
 

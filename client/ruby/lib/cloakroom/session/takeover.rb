@@ -1,7 +1,5 @@
 # frozen_string_literal: true
 
-require_relative "compat/older_workers"
-
 module Cloakroom
   module Session
     # Migrates the sessions that redis-rack and redis-actionpack stored as plain Redis keys.
@@ -108,28 +106,33 @@ module Cloakroom
       end
 
       # A session that looks anonymous may contain an undetected login. Migrate it with SESSION.SAVE, the only command
-      # that rejects such a session after SESSION.REVOKEALL.
+      # that rejects such a session after SESSION.REVOKEALL. An account without that command uses SESSION.PUT.
       def store_anonymous(token, options)
-        @connection.compat.with_put_fallback(@client.namespace, token, options) do
-          @connection.call("SESSION.SAVE", @client.namespace, token, "NX", *options, "AUTHAT", @auth_at)
-        end
+        @connection.call("SESSION.SAVE", @client.namespace, token, "NX", *options, "AUTHAT", @auth_at)
+      rescue Redis::CommandError => e
+        raise unless Connection.forbidden?(e)
+
+        put(token, nil, *options)
       end
 
       def put(token, user, *options) = @connection.call("SESSION.PUT", @client.namespace, token, user, "NX", *options)
 
-      # Records that a session has migrated. The marker is an empty session, which survives FLUSHDB.
+      # Records that a session has migrated. One marker is a plain key, which survives the eviction of sessions. The
+      # other is an empty session, which survives FLUSHDB.
       def store_marker(token, ttl)
         seconds = ttl == -1 ? Lifetime::LONGEST : [ttl + MARGIN, Lifetime::LONGEST].min
-        Compat::PlainMigrationMarker.write(@connection, keys(token).first, seconds)
+        @connection.call("SET", marker_key(token), 1, "EX", seconds)
         put(marker_id(token), nil, "IDLE", seconds, "ABS", seconds)
       end
 
       def migrated?(token)
-        return true if Compat::PlainMigrationMarker.exists?(@connection, keys(token).first)
+        return true if @connection.call("GET", marker_key(token))
 
         marker = @connection.call("SESSION.GET", marker_id(token), "NODATA", "NS", @client.namespace)
         !marker.nil?
       end
+
+      def marker_key(token) = "#{keys(token).first}:moved"
 
       # Returns the possible Redis keys of an old session. Before version 2.1, redis-rack did not hash the id.
       def keys(token)

@@ -32,7 +32,10 @@ module Cloakroom
         (own + shared).each { |target| reveal_to_replaced_ids(target) }
         count
       rescue Redis::CommandError => e
-        raise e.exception([e.message, *advice(e.message)].join(". ")), cause: nil
+        raise unless Connection.forbidden?(e)
+
+        advice = "For update_all_devices, grant the account +session.list +session.read +session.update"
+        raise e.exception("#{e.message}. #{advice}"), cause: nil
       end
 
       # The keys that the update sets or removes.
@@ -151,13 +154,6 @@ module Cloakroom
 
       def store(changes, owner, *which)
         @client.connection.call("SESSION.UPDATE", @client.namespace, owner, *which, *Record.change_args(changes))
-      end
-
-      def advice(message)
-        case message
-        when /\ANOPERM/ then "For update_all_devices, grant the account +session.list +session.read +session.update"
-        when /SESSION\.(?:READ|UPDATE)/ then "For update_all_devices, upgrade every node to Cloakroom 0.5.0 or later"
-        end
       end
     end
   end

@@ -89,7 +89,7 @@ module Cloakroom
         end
         @state.save if worth_saving?(data, before)
       rescue NoCookie, Redis::BaseError => e
-        return if e.is_a?(Gone) && error_page?
+        return if e.is_a?(NoSession) && error_page?
 
         @contents.restore(@state.core.user ? before : @state.users.strip(before))
         raise

@@ -19,12 +19,9 @@ module Cloakroom
         core.record.token if core.id?(id)
       end
 
-      # Returns the handle for +id+, if +id+ refers to this request's session and the server can keep it by its handle.
+      # Returns the handle for +id+, if +id+ refers to this request's session and that has a user.
       def handle_of(id)
-        return unless core.id?(id) && core.user
-        return if @state.client.connection.compat.server_before_v04?
-
-        core.record.handle
+        core.record.handle if core.id?(id) && core.user
       end
 
       # The reason for a call that ends the sessions of +user+ and names none, or nil for the call's own.

@@ -25,7 +25,7 @@ module Cloakroom
       # Drops a write to an ended session, as the commit does. Raises for any other error, for a login, and for data
       # that are written after the response, by the rule "a call succeeds or raises".
       def outside_commit
-        if @error.is_a?(Gone)
+        if @error.is_a?(NoSession)
           must_raise = @logins.login_made? || (@state.sent? && @data.any?)
           return log_dropped_changes unless must_raise
 

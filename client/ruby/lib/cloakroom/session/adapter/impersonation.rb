@@ -48,7 +48,7 @@ module Cloakroom
         core.acting_as ? continuing(data, names, arrivals) : leaving_customers_session(data, arrivals)
       end
 
-      # Raises Gone if +data+ begin an impersonation for somebody who is not logged in to this session.
+      # Raises NoSession if +data+ begin an impersonation for somebody who is not logged in to this session.
       def check_entering(data)
         return unless marker_written?(data)
 
@@ -56,7 +56,7 @@ module Cloakroom
         arrivals = @logins.arrivals(data, names)
         return if arrivals.empty? || password_login?(arrivals) || employee(data) || marked_user(data, names)
 
-        raise Gone, "an impersonation needs a session in which the impersonator is logged in"
+        raise NoSession, "an impersonation needs a session in which the impersonator is logged in"
       end
 
       # Ends the session if Warden no longer accepts the employee. It does not ask by itself, because his key is gone.
@@ -138,7 +138,7 @@ module Cloakroom
 
       def marker_deleted?(data) = @keys.marked?(edits.before) && !@keys.marked?(data)
 
-      # Workers before version 0.7.0 and other stores have given the session to the customer. The way back from there
+      # A stored impersonation may be the customer's own session, as after a migration. The way back from there
       # is a login, which is refused if the employee has been logged out everywhere since she got the session.
       def leaving_customers_session(data, arrivals)
         return unless core.user && marker_deleted?(data) && !@logins.credentials.login_announced?

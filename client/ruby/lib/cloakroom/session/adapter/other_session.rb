@@ -49,7 +49,7 @@ module Cloakroom
 
         save(data)
         true
-      rescue Gone
+      rescue NoSession
         false
       end
 

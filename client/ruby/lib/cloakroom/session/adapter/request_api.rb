@@ -1,7 +1,5 @@
 # frozen_string_literal: true
 
-require_relative "../compat/released_names"
-
 module Cloakroom
   module Session
     # The object in <tt>env["cloakroom"]</tt>: the calls that an application can make on the request's session, mainly
@@ -43,7 +41,7 @@ module Cloakroom
       def end_other_devices(reason: nil)
         as_user(otherwise: 0) do
           record = core.record
-          raise Gone, "the session has ended, or has another id" unless can_be_kept?(record)
+          raise NoSession, "the session has ended, or has another id" unless record.live? || record.device_exists?
 
           client.end_all_devices(user, except: record.token, reason: reason)
         end
@@ -63,12 +61,6 @@ module Cloakroom
 
       # The user's sessions that have ended, newest first.
       def ended_devices = as_user(otherwise: []) { client.ended_devices(user) }
-
-      # Aliases for the method names of version 0.3.0.
-      alias end_others end_other_devices
-      alias end_all end_all_devices
-      alias why why_ended
-      alias ended ended_devices
 
       # Atomically adds to an integer on the server, so that no concurrent increment is lost.
       def increment(key, step = 1)
@@ -140,15 +132,6 @@ module Cloakroom
         end
       end
 
-      # Asks the server whether it can keep this session while it ends the user's others. If another request has
-      # replaced the id, that takes a server which can keep a session by its handle.
-      def can_be_kept?(record)
-        return true if record.live?
-        return false if client.connection.compat.server_before_v04?
-
-        record.device_exists?
-      end
-
       # Returns the total, or nil if the server does not have the value that the request sees.
       def increment_on_server(key, step)
         @state.logins.schedule
@@ -156,9 +139,12 @@ module Cloakroom
         return unless @state.contents.session[key] == core.data[key]
 
         core.record.increment(key, step)
-      rescue Gone
+      rescue NoSession
         nil
       end
     end
+
+    # Marshal looks up this name for a Rack environment that version 0.7.0 has put into a job queue.
+    Visit = RequestApi
   end
 end

@@ -173,7 +173,7 @@ module Cloakroom
           raise NoCookie if !cookie_possible? && core.needs_cookie?(data)
 
           core.save(data)
-        rescue LimitReached, Blocked, Gone, NoCookie => e
+        rescue SessionLimit, Blocked, NoSession, NoCookie => e
           FailedSave.new(self, e, data).outside_commit
         end
       end
@@ -195,9 +195,9 @@ module Cloakroom
 
       # Saves the session during the commit. Returns whether it was committed, so that the response may set cookies.
       #
-      # If another request has logged the session out meanwhile, the write raises Gone. By the rule "what has ended
+      # If another request has logged the session out meanwhile, the write raises NoSession. By the rule "what has ended
       # stays ended", this request's changes are then dropped, and it responds as usual but without a cookie. A login
-      # with a credential starts a new session instead. If a login does raise Gone, the error fails the request.
+      # with a credential starts a new session instead. If a login does raise NoSession, the error fails the request.
       def write(data)
         Invariant.check(committing?, "only the commit writes the session for a response")
         @written = data
@@ -206,7 +206,7 @@ module Cloakroom
         return write_deferred(data) if contents.options[:defer]
 
         write_with_cookie(data)
-      rescue Gone => e
+      rescue NoSession => e
         FailedSave.new(self, e, data).in_commit
       end
 
@@ -259,7 +259,7 @@ module Cloakroom
         return :skipped unless opened? && (@loaded || sent?)
 
         outcome = core.refresh
-        raise Gone, "the session has another id" if outcome == :id_replaced && @loaded
+        raise NoSession, "the session has another id" if outcome == :id_replaced && @loaded
 
         outcome
       end

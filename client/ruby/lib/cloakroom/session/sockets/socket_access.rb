@@ -9,13 +9,13 @@ module Cloakroom
     module SocketAccess
       def socket_access? = true
 
-      # Raises Gone if the id was already superseded at the handshake and its grace period is over. Such an id may be
-      # stolen, so it must not follow the session.
+      # Raises NoSession if the id was already superseded at the handshake and its grace period is over. Such an id may
+      # be stolen, so it must not follow the session.
       def check_grace
         return unless superseded?
 
         elements = read
-        raise Gone, "the session has ended" unless elements
+        raise NoSession, "the session has ended" unless elements
       end
 
       # Ends the session, and returns whether it was live. If the socket is anonymous and its browser has logged in
@@ -28,7 +28,7 @@ module Cloakroom
       end
 
       def command(name, *args)
-        return super if name == "ROTATE" || compat.server_before_v04?
+        return super if name == "ROTATE"
 
         super(name, *args, "FOLLOW")
       end

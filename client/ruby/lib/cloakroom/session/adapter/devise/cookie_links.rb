@@ -180,7 +180,7 @@ module Cloakroom
         record_own_link(core.link_id)
         cookies = keep_usable_cookies
         relink(cookies) if needs_relinking?(cookies)
-      rescue Gone
+      rescue NoSession
         @issued.discard_unlinked
       rescue Redis::BaseError => e
         @state.browser.warn("a remember cookie is not tied to its device yet: #{e.message}")

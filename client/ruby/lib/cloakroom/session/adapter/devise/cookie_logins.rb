@@ -104,7 +104,7 @@ module Cloakroom
       # Writes the request's data to +record+ before the request depends on it, because the server may have no memory.
       def store_data(record)
         record.update(record.fields.merge(@state.codec.dump(contents.data, record.fields)))
-      rescue Gone
+      rescue NoSession
         nil # Another tab has replaced the id or logged out. The commit notices that too, and sets no cookie.
       end
 

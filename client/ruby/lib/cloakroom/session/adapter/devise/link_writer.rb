@@ -44,7 +44,7 @@ module Cloakroom
         link = cookies.first.link.dup
         link.secret = replace_secret(token, cookies)
         link
-      rescue Gone, Redis::CommandError => e
+      rescue NoSession, Redis::CommandError => e
         end_own_secrets
         @state.browser.warn("a remember cookie has ended with its copies: #{e.message}")
         nil

@@ -13,7 +13,7 @@ module Cloakroom
       # What links a cookie to its device.
       #   owner   the user who owns the device's session, and who may be that of another scope
       #   id      the link id, which the session also has in its LinkMeta
-      #   secret  the server's secret, which resumes the device; nil from servers and workers before version 0.6.0
+      #   secret  the server's secret, which resumes the device; nil if the cookie was linked without one
       #   site    the namespace and the session cookie's name, if other hosts get the cookie too; see SharedCookies
       Link = Struct.new(:owner, :id, :secret, :site) do
         def inspect = "#<Link #{owner}>"

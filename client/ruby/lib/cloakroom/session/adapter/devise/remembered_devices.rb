@@ -85,7 +85,7 @@ module Cloakroom
         try_login(user, cookie)
         try_login(Client.unlinked_cookies_name(user), cookie) unless cookie.link
         false
-      rescue Gone, Blocked
+      rescue NoSession, Blocked
         true
       end
 

@@ -32,7 +32,7 @@ module Cloakroom
       end
 
       # Whether the cookie's device may live in another namespace, or on another server, so that not finding it here
-      # proves nothing. Workers of version 0.6.0 record no site in a link.
+      # proves nothing. That includes a link without a site.
       def may_be_linked_elsewhere?(cookie) = cookie.link && cookie.domain && cookie.link.site != site
 
       private
