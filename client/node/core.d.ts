@@ -186,10 +186,6 @@ export class Sessions {
   closeWith(socket: Closable, session: Session): Promise<Watch>;
   /** Keeps Socket.IO's connection state recovery from replaying events to ended sessions. */
   guard(io: SocketIoServer): void;
-
-  // Aliases for the method names of version 0.3.0.
-  endAll(user: Id): Promise<number>;
-  ended(user: Id): Promise<EndedLogin[]>;
 }
 
 type Callback = (error?: any) => void;
@@ -280,12 +276,6 @@ export interface Session extends SessionData {
   /** Replaces the session id and keeps only `keys`. Logs out unless they include `user`. */
   regenerate(keys?: string[], callback?: Callback): Promise<void>;
   regenerate(callback: Callback): Promise<void>;
-
-  // Aliases for the method names of version 0.3.0.
-  endOthers(): Promise<number>;
-  endAll(): Promise<number>;
-  why(): Promise<EndedLogin | null>;
-  ended(): Promise<EndedLogin[]>;
 }
 
 export interface CookieOptions {

@@ -118,12 +118,6 @@ export class CloakroomStore extends Store {
     (req: IncomingMessage, res: any, next: (error?: any) => void) => void;
   /** Keeps Socket.IO from extending sessions, and from replaying events to ended sessions. */
   guard(io: SocketIoServer): void;
-
-  // Aliases for the method names of version 0.3.0.
-  endOthers(req: IncomingMessage): Promise<number>;
-  endAll(who: Who): Promise<number>;
-  why(req: IncomingMessage): Promise<EndedLogin | null>;
-  ended(who: Who): Promise<EndedLogin[]>;
 }
 
 export interface DropInOptions {
@@ -182,11 +176,6 @@ export class DropInStore extends Store {
     remove?: readonly string[]): Promise<number>;
   whyEnded(req: { headers: object }): Promise<EndedLogin | null>;
   endedDevices(who: DropInWho): Promise<EndedLogin[]>;
-
-  // Aliases for the method names of version 0.3.0.
-  endOthers(req: { headers: object }): Promise<number>;
-  endAll(who: DropInWho): Promise<number>;
-  ended(who: DropInWho): Promise<EndedLogin[]>;
 }
 
 export class Ids {

@@ -3,7 +3,6 @@
 const { withRealImmediate } = require('./clock');
 const { singleton } = require('./singleton');
 const { close, withSpare } = require('./spare');
-const { tooOld, warnIfOld } = require('./versions');
 
 /**
  * @typedef {object} Driver
@@ -195,19 +194,13 @@ function nodeRedisDriver(client) {
   return driver;
 }
 
-/** @param {any} client @param {(message: string) => void} [warn] */
-function driverOf(client, warn) {
-  if (typeof client?.sendCommand !== 'function') {
-    throw new TypeError('client must be a client of node-redis or ioredis');
+/** @param {any} client */
+function driverOf(client) {
+  // A client with `internal_send_command` returns no promises.
+  if (typeof client?.sendCommand !== 'function' || client.internal_send_command) {
+    throw new TypeError('client must be a client of node-redis or ioredis that returns promises');
   }
-  if (isIoredis(client)) {
-    warnIfOld('ioredis', warn);
-    return ioredisDriver(client);
-  }
-  // Only node-redis 3 and older have this method, and they return no promises.
-  if (client.internal_send_command) throw tooOld('redis');
-  warnIfOld('redis', warn);
-  return nodeRedisDriver(client);
+  return isIoredis(client) ? ioredisDriver(client) : nodeRedisDriver(client);
 }
 
 /** The lazily created clients, by namespace. @type {Map<string, unknown>} */

@@ -1,7 +1,6 @@
 // Implements the options bindToDevice and recordAddresses. The server runs the Device Bound Session
 // Credentials protocol, so this file only translates between its commands and HTTP.
 'use strict';
-const { isOlderProofPath } = require('./compat/older-workers');
 const { COOKIE_NAME, CookieFormat } = require('./cookie');
 const { Sessions } = require('./core/sessions');
 const { Device } = require('./device-state');
@@ -129,7 +128,8 @@ function locate({ url, mount, header }, setting) {
   const prefix = proxyPrefix(header, local);
   // A proxy may also have stripped a prefix from the configured path, without saying so.
   const isStripped = setting.endsWith(path) && hasProofHeader(header);
-  const isProof = path === local || isStripped || isOlderProofPath(path, base, setting);
+  // A browser stores the path of its binding, and some bindings have the mount path twice.
+  const isProof = path === local || isStripped || path === base + setting;
   // Escape the path, because it comes from the client and goes into a quoted header.
   const endpoint = (prefix + local).replace(/[^!-~]|["\\]/gu, encodeURI);
   return { isProof, query, endpoint, site: prefix + base };

@@ -50,20 +50,24 @@ const DISK_FULL = 'MISCONF';
 /** @param {{cause?: unknown}} [options] */
 const noSession = (options) => new CloakroomError('NOSESSION the session has ended', options);
 
-/** @param {any} error */
-const isUnknownCommand = (error) => /^ERR unknown command/i.test(error?.message);
+const NEEDS_UPGRADE = 'This needs Cloakroom 0.7.0 or later on all nodes';
+// A node lacks an option, or knows that another one does. A PARTIAL quotes one shard's error.
+const UNSUPPORTED = /^(PARTIAL [^:]*: )?ERR (unknown (option|command) |.* version 0\.[2-7]\.0 on)/;
+// The commands whose absence does not prove that the server is a Redis.
+const NOT_IN_EVERY_RELEASE = /^(SESSION\.(BIND|CHECK|LOAD|PROVE|READ|SAVE|UPDATE)|USER\.COUNT)$/;
 
 /**
- * Explains an unknown command. Unlike Redis, an older Cloakroom still knows SESSION.GET.
- * @param {Connection} connection @param {string} name the name of the unknown command
+ * Adds the remedy to the error of a server that lacks one of Cloakroom's commands or options.
+ * @param {string} name the command @param {string} message
  */
-async function explainUnknown(connection, name) {
-  let isCloakroom = false;
-  if (name !== 'SESSION.GET') {
-    const error = await connection.send(undefined, ['SESSION.GET']).then(() => null, (e) => e);
-    isCloakroom = !isUnknownCommand(error);
+function withRemedy(name, message) {
+  if (!name.includes('.')) return message;
+  if (!/^ERR unknown command/i.test(message)) {
+    return UNSUPPORTED.test(message) ? `${message}. ${NEEDS_UPGRADE}` : message;
   }
-  if (isCloakroom) return `ERR unknown command '${name}': it needs a newer version of Cloakroom`;
+  if (NOT_IN_EVERY_RELEASE.test(name)) {
+    return `${message}: either this is not a Cloakroom server, or it is too old. ${NEEDS_UPGRADE}`;
+  }
   return `ERR this is not a Cloakroom server: like Redis and Valkey it lacks ${name}. `
     + "Start cloakroom-server and give the store's client its address";
 }
@@ -74,20 +78,17 @@ async function explainUnknown(connection, name) {
  */
 const connections = singleton(globalThis, 'cloakroom-session connections', () => new WeakMap());
 
-/** @param {any} client @param {(message: string) => void} [warn] @returns {Send} */
-function sender(client, warn) {
-  if (typeof client === 'function') return (...args) => sender(client(), warn)(...args);
-  const connection = connections.get(client) ?? new Connection(driverOf(client, warn));
+/** @param {any} client @returns {Send} */
+function sender(client) {
+  if (typeof client === 'function') return (...args) => sender(client())(...args);
+  const connection = connections.get(client) ?? new Connection(driverOf(client));
   connections.set(client, connection);
   return (key, args, recognize) => {
     const command = args.map(text);
-    return connection.send(key?.toString(), command, recognize).catch(async (cause) => {
+    return connection.send(key?.toString(), command, recognize).catch((cause) => {
       redact(cause, key?.toString(), command);
       if (!isErrorReply(cause)) throw cause;
-      const isMissing = isUnknownCommand(cause) && command[0].includes('.');
-      let { message } = cause;
-      if (isMissing) message = await explainUnknown(connection, command[0]);
-      throw new CloakroomError(message, { cause });
+      throw new CloakroomError(withRemedy(command[0], cause.message), { cause });
     });
   };
 }

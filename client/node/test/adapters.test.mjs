@@ -228,7 +228,7 @@ for (const [name, listen] of Object.entries(FRAMEWORKS)) {
       const browser = new WebSocket(`ws://${host}:${server.address().port}`);
       const [socket] = await once(new WebSocketServer({ server }), 'connection');
       await sessions.closeWith(socket, await sessions.open(cookie));
-      return (await Promise.all([once(browser, 'close'), session.endAll()]))[0].join();
+      return (await Promise.all([once(browser, 'close'), session.endAllDevices()]))[0].join();
     });
     assert.equal(body, '4401,ended');
   });

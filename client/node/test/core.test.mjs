@@ -33,7 +33,7 @@ test('open ignores unknown and malformed cookies', async (t) => {
   const { sessions } = await start(t);
   for (const value of [null, '', 'a', 'a'.repeat(35), 'a'.repeat(5000), 'ã\r\n'.repeat(9)]) {
     const session = await sessions.open(value);
-    assert.deepEqual([await session.commit(), await session.why()], [undefined, null]);
+    assert.deepEqual([await session.commit(), await session.whyEnded()], [undefined, null]);
     await session.increment('n');
     assert.match((await session.commit()).value, /^cr_/);
   }
@@ -51,7 +51,7 @@ test('session methods reject invalid arguments and assignments', async (t) => {
 
 test("login inherits neither the data nor the lifetime of another user", async (t) => {
   const { sessions, ana: session, sees } = await start(t);
-  for (const leave of [() => {}, () => session.logout(), () => session.endAll()]) {
+  for (const leave of [() => {}, () => session.logout(), () => session.endAllDevices()]) {
     await session.login('ana', { maxAge: 60 * DAY });
     session.data.role = 'admin';
     await leave();
@@ -90,7 +90,7 @@ test('renew and reauth give the old cookie no new privileges', async (t) => {
 
 test('writes to an ended session fail, and only a login starts a new session', async (t) => {
   const { sessions, ana, sees } = await start(t);
-  assert.equal(await sessions.endAll('ana'), 1);
+  assert.equal(await sessions.endAllDevices('ana'), 1);
   for (const call of ['commit', 'renew', 'reauth', 'increment']) {
     ana.data.late = 1;
     await assert.rejects(ana[call]('n'), { code: 'NOSESSION' }, call);
@@ -148,10 +148,4 @@ test('open reads a session whose metadata hold every ASCII character', async (t)
   const agent = `${String.fromCharCode(...Array(128).keys())}\ufffd\ufffdrole\ufffd1`;
   await ana.login('ana', { meta: { agent } });
   assert.deepEqual(await sees(ana.id), ['ana', { cart: [1] }]);
-});
-
-test('device methods still work under their 0.3.0 names', async (t) => {
-  const { sessions, ana } = await start(t);
-  assert.deepEqual([await ana.why(), await ana.ended()], [null, []]);
-  assert.deepEqual([await ana.endOthers(), await sessions.endAll('ana')], [0, 1]);
 });

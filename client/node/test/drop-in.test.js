@@ -93,10 +93,10 @@ test('DropInStore: saving a copy replaces the session, but cannot undo a logout'
   const { data } = await store.get('id');
   await store.set('id', { data });
   assert.deepEqual(await store.get('id'), { data });
-  await store.endAll('ana');
+  await store.endAllDevices('ana');
   await store.set('id', { data });
   assert.equal(await store.get('id'), null);
-  await assert.rejects(store.endAll({ headers: {} }), /no session of this store/);
+  await assert.rejects(store.endAllDevices({ headers: {} }), /no session of this store/);
 });
 
 test('DropInStore: the data of two users never merge', async (t) => {
@@ -141,7 +141,7 @@ test('DropInStore rejects a user id of the wrong type and stores nothing', async
     await assert.rejects(store.set('id', { userId }), /must give a string, an integer or null/);
   }
   assert.equal(await store.length(), 0);
-  await assert.rejects(dropIn(await connect(t)).endAll('ana'), /need the option `user`/);
+  await assert.rejects(dropIn(await connect(t)).endAllDevices('ana'), /need the option `user`/);
 });
 
 test('DropInStore rejects invalid options', async (t) => {
@@ -235,7 +235,7 @@ test('CloakroomStore reads a short id that DropInStore has saved', async (t) => 
 test('a save after endAllDevices(req) does not log in again', async (t) => {
   const { store, after } = await site(t, { Store: DropInStore, user });
   const left = await after(put({ userId: 'ana' }), async (req) => {
-    await store.endAll(req);
+    await store.endAllDevices(req);
     req.session.seen = 1;
   });
   assert.deepEqual(await left.run(read), {});
@@ -266,7 +266,7 @@ test('reload and regenerate cannot undo a logout, even without the option user',
 test('impersonation is dropped if the request\'s own login has ended', async (t) => {
   const { store, after } = await site(t, { Store: DropInStore, user });
   const ana = await after(put({ userId: 'ana' }), async (req) => {
-    await after(() => store.endAll('ana'));
+    await after(() => store.endAllDevices('ana'));
     await call(req.session, 'regenerate');
     Object.assign(req.session, { userId: 'bob', admin: 'ana' });
   });
@@ -445,7 +445,7 @@ test('Fastify merges concurrent saves and lists devices under strict-login', asy
   const [devices] = (await ana.run((request) => store.devices(request)))[2];
   assert.deepEqual(devices.map(({ current, ip }) => [current, ip]).sort(),
     [[false, '127.0.0.1'], [true, '127.0.0.1']]);
-  assert.deepEqual((await ana.run((request) => store.endOthers(request)))[2], [1]);
+  assert.deepEqual((await ana.run((request) => store.endOtherDevices(request)))[2], [1]);
   await ana.run(async (request) => {
     await browser(ana.cookie).run(set('userId', undefined));
     request.session.late = 1;
@@ -469,7 +469,7 @@ test('Fastify: login and logout work in an earlier request\'s async context', as
     assert.equal((await ana.run(({ session }) => session.userId ?? null))[2][0], userId ?? null);
   }
   await ana.run(async (request) => {
-    await store.endAll('ana');
+    await store.endAllDevices('ana');
     await request.session.regenerate().catch(() => {});
   });
   assert.deepEqual(await store.devices('ana'), []);

@@ -9,6 +9,7 @@ const { FaultProxy, refuse } = require('./proxy');
 const { CLIENTS, connect } = require('./server');
 
 const ID = 'SECRET-of-a-live-session-0123456789';
+const TOO_OLD = /^(ERR|PARTIAL) .*\. This needs Cloakroom 0\.7\.0 or later on all nodes$/;
 
 const assertFails = (promise, message) => assert.rejects(promise, (error) => {
   assert.match(error.message, message);
@@ -35,7 +36,9 @@ for (const kind of Object.keys(CLIENTS)) {
     for (const [name, reply, message] of [
       ['SESSION.LOAD', 'LOADING the data', /^LOADING the data$/],
       ['SESSION.LOAD', `ERR a proxy quotes ${ID}`, /quotes \(redacted\)/],
-      ['SESSION.LOAD', "ERR unknown command 'x', with args beginning with: 'SECRET", /newer/],
+      ['SESSION.LOAD', "ERR unknown command 'x', with args beginning with: 'SECRET", TOO_OLD],
+      ['SESSION.LOAD', "ERR unknown option 'WITHTTL', must be one of: JOINED", TOO_OLD],
+      ['SESSION.LOAD', 'ERR SESSION.LOAD needs version 0.4.0 on all nodes: upgrade a:1', TOO_OLD],
       ['get', `NOPERM no permissions to access the 'sess:${ID}' key`, /^NOPERM/],
     ]) {
       proxy.spoil(name, refuse(reply));
@@ -43,3 +46,13 @@ for (const kind of Object.keys(CLIENTS)) {
     }
   });
 }
+
+test('a refused option fails the call, which is not repeated without it', async (t) => {
+  const proxy = new FaultProxy();
+  const sessions = new Sessions({ client: await connect(t, undefined, { proxy }), namespace: 'a' });
+  for (const quote of ['', 'PARTIAL Some shards have answered, but shard 1 replied: ']) {
+    proxy.spoil('SESSION.REVOKE', refuse(`${quote}ERR unknown option 'REASON', must be ALL`));
+    await assertFails(sessions.endAllDevices('ana'), TOO_OLD);
+  }
+  assert.equal(proxy.commands.filter((name) => name === 'SESSION.REVOKE').length, 2);
+});

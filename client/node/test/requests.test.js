@@ -136,7 +136,8 @@ both('a replaced id sets no cookie, and is no reuse', async ({ store, browser, a
 }, { middleware: { saveUninitialized: true, unset: 'destroy' } });
 
 both("Passport's logout leaves the cookie alone if it ends nothing", async ({ store, after }) => {
-  const ana = await after(login('ana'), () => store.endAll('ana'), (req) => call(req, 'logout'));
+  const ana = await after(login('ana'), () => store.endAllDevices('ana'),
+    (req) => call(req, 'logout'));
   assert.deepEqual([ana.status, ana.headers.get('set-cookie')], [200, null]);
 });
 
@@ -149,7 +150,8 @@ both('a response and its cookie arrive although the route throws afterwards', as
 both('a save without changes reports that the login has ended', async ({ store, after }) => {
   const ana = await after(login('ana'));
   const save = (req) => call(req.session, 'save');
-  assert.equal(await ana.run(inTurn(() => store.endAll('ana'), put(ANA), save)), 'NOSESSION');
+  assert.equal(await ana.run(inTurn(() => store.endAllDevices('ana'), put(ANA), save)),
+    'NOSESSION');
 });
 
 both("a response need not wait for Passport's logout", async ({ after }) => {
@@ -169,17 +171,19 @@ both('generate replaces the id', async ({ store, after }) => {
 
 both('login works after the same request has ended its session', async ({ store, after }) => {
   const ana = await after(login('ana'));
-  for (const end of [() => store.endAll('ana'), () => store.clear(), (req) => store.endAll(req),
-    (req) => store.destroy(req.sessionID), (req) => call(req, 'logout')]) {
+  for (const end of [() => store.endAllDevices('ana'), () => store.clear(),
+    (req) => store.endAllDevices(req), (req) => store.destroy(req.sessionID),
+    (req) => call(req, 'logout')]) {
     await ana.run(inTurn(end, login('ana')));
     assert.deepEqual([await ana.run(read), await store.length()], [ANA, 1]);
   }
-  assert.equal(await ana.run(inTurn(() => store.endAll('ana'), renew)), 'NOSESSION');
+  assert.equal(await ana.run(inTurn(() => store.endAllDevices('ana'), renew)), 'NOSESSION');
 });
 
-both('endAll still finds the user after session.destroy', async ({ store, after }) => {
+both('endAllDevices still finds the user after session.destroy', async ({ store, after }) => {
   const [ana] = [await after(login('ana')), await after(login('ana'))];
-  assert.equal(await ana.run((r) => call(r.session, 'destroy').then(() => store.endAll(r))), 1);
+  assert.equal(await ana.run((r) => call(r.session, 'destroy')
+    .then(() => store.endAllDevices(r))), 1);
 });
 
 both('the session id that a page sees matches the cookie', async ({ after }) => {

@@ -25,7 +25,7 @@ async function measure(t, { sockets, logouts, seconds }) {
   const delays = [];
   for (let n = 0; n < logouts; n++) {
     const began = performance.now();
-    await Promise.all([once(browsers, 'message'), store.endAll(`user${n}`)]);
+    await Promise.all([once(browsers, 'message'), store.endAllDevices(`user${n}`)]);
     delays.push(performance.now() - began);
   }
   return { cpuPercent: (user + system) / seconds / 1e4, delays: delays.sort((a, b) => a - b) };

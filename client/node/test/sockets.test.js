@@ -67,7 +67,7 @@ for (const [name, serve] of Object.entries(LIBRARIES)) {
     await store.increment(req, 'n');
     assert.deepEqual(await ana.run(read), { passport: { user: 'ana' }, cart: 2, lang: 'pt', n: 1 });
     assert.equal(await codeOf(store.reauth(req)), 'NOCOOKIE');
-    await store.endAll('ana');
+    await store.endAllDevices('ana');
     assert.equal(await codeOf(call(req.session, 'save')), 'NOSESSION');
     assert.equal(await codeOf(store.increment(req, 'n')), 'NOSESSION');
     await assert.rejects(call(req.session, 'reload'));
@@ -120,7 +120,7 @@ for (const [name, serve] of Object.entries(LIBRARIES)) {
   test(`logout from a socket takes effect before it returns, with ${name}`, async (t) => {
     const { store, after, connect } = await socketSite(t);
     for (const logout of [(req) => call(req.session, 'regenerate'), (req) => call(req, 'logout'),
-      (req) => call(req.session, 'destroy'), (req) => store.endAll(req)]) {
+      (req) => call(req.session, 'destroy'), (req) => store.endAllDevices(req)]) {
       const ana = await after(login('ana'));
       await logout(await connect(ana));
       assert.deepEqual([await ana.run(read), await store.length()], [{}, 0]);

@@ -24,10 +24,10 @@ for (const kind of Object.keys(ALL_CLIENTS)) {
     assert.deepEqual(devices.map((each) => [each.current, each.ip]).sort(),
       [[false, '127.0.0.1'], [true, '127.0.0.1']]);
     assert.equal(await store.endDevice(7, devices.find((each) => !each.current).handle), true);
-    assert.equal((await tablet.run((req) => store.why(req))).reason, 'revoked');
+    assert.equal((await tablet.run((req) => store.whyEnded(req))).reason, 'revoked');
     await phone.run((req) => call(req, 'logout'));
-    assert.equal((await phone.run((req) => store.why(req))).reason, 'logout');
-    assert.deepEqual((await store.ended(7)).map((each) => each.user), ['7', '7']);
+    assert.equal((await phone.run((req) => store.whyEnded(req))).reason, 'logout');
+    assert.deepEqual((await store.endedDevices(7)).map((each) => each.user), ['7', '7']);
     assert.equal(await call(store, 'length'), 0);
   });
 
@@ -49,7 +49,7 @@ for (const kind of Object.keys(ALL_CLIENTS)) {
     await send('SET', 'old:short', JSON.stringify(old), 'EX', 100);
     assert.equal((await call(store, 'get', 'short')).userId, 1);
     assert.ok(await send('TTL', 'old:short') > 0);
-    assert.equal(await store.endAll(1), 1);
+    assert.equal(await store.endAllDevices(1), 1);
     assert.equal(await call(store, 'get', 'short'), null);
     assert.equal(await send('GET', 'old:short'), null);
     const [mark] = await send('KEYS', 'cloakroom:moved:*');
@@ -200,7 +200,7 @@ test('reauth restarts the login on the same device, and cannot undo a logout', a
   assert.deepEqual([after.handle, after.auth_at > before.auth_at, after.abs > before.abs],
     [before.handle, true, true]);
   assert.deepEqual([await old.run(read), await ana.run(read)], [{}, { passport: { user: 'ana' } }]);
-  const code = await ana.run((req) => store.endAll('ana').then(() => store.reauth(req)));
+  const code = await ana.run((req) => store.endAllDevices('ana').then(() => store.reauth(req)));
   assert.deepEqual([code, await store.devices('ana')], ['NOSESSION', []]);
 });
 

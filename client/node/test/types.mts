@@ -40,7 +40,7 @@ express().use(bound.middleware({ secret: 's' })).get('/', async (req, res) => {
 new DropInStore({ client: new Redis(), namespace: 'shop', bindToDevice: true });
 new Server().on('connection', (socket) => store.closeWith(socket));
 const dropIn = new DropInStore({ client: new Redis(), namespace: 'shop', user: (s) => s.userId });
-express().use(session({ store: dropIn, secret: 's' })).get('/', (req) => dropIn.endOthers(req));
+express().use(session({ store: dropIn, secret: 's' })).get('/', (req) => dropIn.endOtherDevices(req));
 fastify().get('/', (request) => dropIn.devices(request));
 const found = await store.get('id');
 if (found) await store.touch('id', { ...found, userId: await store.length() });

@@ -93,7 +93,7 @@ test('watch falls back to polling if the account may not subscribe', async (t) =
   await send('ACL', 'SETUSER', 'default', '-subscribe');
   const { session, reason } = await open('ana');
   await until(() => warnings.length);
-  await session.destroy();
+  await session.logOut();
   assert.equal(await reason, 'ended');
   assert.match(warnings.join(), /NOPERM/);
 });
@@ -107,13 +107,13 @@ test('watch can start during a failover, but not during an outage', async (t) =>
   assert.equal(await (await watching(client, { maxOutage: 1 }).open('bob')).reason, 'unavailable');
 });
 
-test('watch warns about a 0.2.0 server instead of reporting a logout', async (t) => {
+test('watch warns about a refused command instead of reporting a logout', async (t) => {
   const [proxy, warnings] = [new FaultProxy(), []];
   const client = await connect(t, undefined, { proxy });
   const { open } = watching(client, { warn: (text) => warnings.push(text) });
-  proxy.spoil('SESSION.GET', refuse("ERR unknown option 'MARK'"));
+  proxy.spoil('SESSION.GET', refuse("ERR unknown option 'MARK', must be one of: NS"));
   assert.equal(await (await open('ana')).reason, 'unavailable');
-  assert.match(warnings.join(), /refuses/);
+  assert.match(warnings.join(), /refuses.*needs Cloakroom 0\.7\.0/);
 });
 
 test('watch: a callback that throws does not keep other sockets open', async (t) => {
@@ -121,7 +121,7 @@ test('watch: a callback that throws does not keep other sockets open', async (t)
   const { watcher, open } = watching(await connect(t), { warn: (text) => warnings.push(text) });
   const { session } = await open('ana');
   for (const name of ['first', 'second']) await watcher.watch(session, () => assert.fail(name));
-  await session.destroy();
+  await session.logOut();
   await until(() => warnings.length === 2);
 });
 
@@ -146,7 +146,7 @@ test('watch closes a stream at logout, and stops when the stream closes', async 
   await left.body.cancel();
   await subscribers(send, 0);
   const response = await ana.open(stream);
-  await store.endAll('ana');
+  await store.endAllDevices('ana');
   assert.equal(await response.text(), 'ended');
 });
 
@@ -159,7 +159,7 @@ test('closeWith drops messages from a ws client that ignores the close', async (
   await new Promise((resolve) => stack[0](req, {}, resolve));
   await store.closeWith(socket.on('message', assert.fail), req);
   client.pause();
-  await store.endAll('ana');
+  await store.endAllDevices('ana');
   await until(() => socket.readyState !== socket.OPEN);
   client.send('late');
   await once(socket, 'close');
@@ -195,7 +195,8 @@ for (const transport of ['websocket', 'polling']) {
     assert.deepEqual([await closedBy(login('ana')), socket.active], ['reauth', true]);
     extraHeaders.cookie = ana.cookie;
     await socket.connect().emitWithAck('echo');
-    assert.deepEqual([await closedBy((req) => store.endAll(req)), socket.active], ['ended', false]);
+    assert.deepEqual([await closedBy((req) => store.endAllDevices(req)), socket.active],
+      ['ended', false]);
   });
 }
 
@@ -206,7 +207,7 @@ test('Socket.IO: joining a namespace after a renewal does not reuse the old toke
   const chat = socket.io.socket('/chat');
   await chat.emitWithAck('echo');
   socket.disconnect();
-  assert.deepEqual(await Promise.all([next(chat, 'session:close'), store.endAll('ana')]),
+  assert.deepEqual(await Promise.all([next(chat, 'session:close'), store.endAllDevices('ana')]),
     ['ended', 1]);
 });
 

@@ -85,14 +85,14 @@ const STORE_PAGES = {
   reauth: (req) => req.sessionStore.reauth(req).then(() => PAGES.set(req)),
   devices: async (req) => (await req.sessionStore.devices(req)).map(deviceOf),
   end: async (req) => void await req.sessionStore.endDevice(req, req.query.handle, req.query),
-  'end-others': async (req) => void await req.sessionStore.endOthers(req, req.query),
-  'end-all': async (req) => void await req.sessionStore.endAll(req, req.query),
+  'end-others': async (req) => void await req.sessionStore.endOtherDevices(req, req.query),
+  'end-all': async (req) => void await req.sessionStore.endAllDevices(req, req.query),
   ends: async (req) => ({ seconds: await req.sessionStore.endsIn(req) }),
-  reset: (req) => req.sessionStore.endAll(req.query.user).then(() => PAGES.login(req)),
+  reset: (req) => req.sessionStore.endAllDevices(req.query.user).then(() => PAGES.login(req)),
   async 'update-all'({ sessionStore, query: { user, key, value } }) {
     await sessionStore.updateAllDevices(user, { [key]: value });
   },
-  why: async (req) => endingOf(await req.sessionStore.why(req)),
+  why: async (req) => endingOf(await req.sessionStore.whyEnded(req)),
 };
 
 passport.serializeUser((user, done) => done(null, user));

@@ -45,17 +45,17 @@ const PAGES = {
     return (await session.devices()).map((device) => ({ ...device, acting_as: device.actingAs }));
   },
   end: async (session, { handle, reason }) => void await session.endDevice(handle, { reason }),
-  'end-others': async (session, { reason }) => void await session.endOthers({ reason }),
-  'end-all': async (session, { reason }) => void await session.endAll({ reason }),
+  'end-others': async (session, { reason }) => void await session.endOtherDevices({ reason }),
+  'end-all': async (session, { reason }) => void await session.endAllDevices({ reason }),
   async reset(session, query, sessions) {
-    await sessions.endAll(query.user);
+    await sessions.endAllDevices(query.user);
     await PAGES.login(session, query);
   },
   async 'update-all'(_, { user, key, value }, sessions) {
     await sessions.updateAllDevices(user, { [key]: value });
   },
   async why(session) {
-    const ended = await session.why();
+    const ended = await session.whyEnded();
     return { reason: ended?.reason ?? null, detail: ended?.detail ?? undefined };
   },
 };

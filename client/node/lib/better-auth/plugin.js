@@ -11,7 +11,6 @@ const { beginLogin, currentScope, newScope, runIn, runningScope } = require('../
 const { Sessions } = require('../core/sessions');
 const { refuseDeviceOptions } = require('../device');
 const { record } = require('../link');
-const { warnIfOld } = require('../versions');
 const { SessionModel } = require('./adapter');
 const { callOf, runAs } = require('./calls');
 const { Impersonations, linkIn } = require('./impersonation');
@@ -225,8 +224,7 @@ function cloakroom({ client, namespace, ...others }) {
     endsIn: (/** @type {any} */ session) => endsIn(sessions, impersonations, session),
     withReason: (/** @type {string} */ reason, /** @type {() => unknown} */ work) => (
       runAs({ reason: reasonIn({ reason }) }, work)),
-    init(/** @type {any} */ { adapter, options, tables, version }) {
-      warnIfOld('better-auth', console.warn, version);
+    init(/** @type {any} */ { adapter, options, tables }) {
       if (!options.database || options.secondaryStorage) {
         throw new TypeError('cloakroom-session needs Better Auth with a database and without '
           + 'secondaryStorage. Otherwise it keeps sessions where a logout does not end them');

@@ -4,11 +4,9 @@
 'use strict';
 const { isReady } = require('../clients');
 const { monotonicNow } = require('../clock');
-const { authAtOption } = require('../compat/older-servers');
 const { CloakroomError, hasCode, sender } = require('../link');
 const { revokedAt } = require('./scope');
 
-/** @import { Feature } from '../compat/feature' */
 /** @import { Arg, Send } from '../link' */
 /** @typedef {{user: string, scope: import('./scope').Scope}} Login */
 
@@ -23,18 +21,13 @@ class AuthAge {
   #send;
   #namespace;
   #warn;
-  #feature;
 
-  /**
-   * @param {unknown} client @param {string} namespace @param {(message: string) => void} warn
-   * @param {Feature} feature knows whether the server has the option AUTHAGE
-   */
-  constructor(client, namespace, warn, feature) {
+  /** @param {unknown} client @param {string} namespace @param {(message: string) => void} warn */
+  constructor(client, namespace, warn) {
     this.#client = client;
     this.#send = sender(client);
     this.#namespace = namespace;
     this.#warn = warn;
-    this.#feature = feature;
   }
 
   /** @param {Login & {isRetry: boolean}} login @param {Parameters<Send>} command */
@@ -42,11 +35,9 @@ class AuthAge {
     if (isRetry || !isReady(this.#client)) await this.#awaitConnection(key);
     // A request that has revoked the user itself, as a password reset does, counts from then on.
     const start = Math.max(scope.start, revokedAt(scope, this.#namespace, user));
-    const sendWith = (/** @type {Arg[]} */ age) => this.#send(key, [...args, ...age], recognize);
+    const ageMs = Math.floor(monotonicNow() - start);
     try {
-      return await this.#feature.use(
-        () => sendWith(['AUTHAGE', Math.floor(monotonicNow() - start)]),
-        () => authAtOption(this.#send, key, scope, start).then(sendWith));
+      return await this.#send(key, [...args, 'AUTHAGE', ageMs], recognize);
     } catch (cause) {
       if (!hasCode(cause, 'REVOKED')) throw cause;
       // Log the refusal here, because an automatic save has no caller that would see the error.

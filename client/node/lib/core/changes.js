@@ -27,13 +27,6 @@ const noUndo = () => undefined;
 /** @param {Session} session */
 const deviceMetaIfMissing = (session) => (session.lacksMeta ? session.meta() : {});
 
-/**
- * Returns the store's own meta for a login or logout, which ends an impersonation.
- * @param {Session} session @param {string} label
- */
-const metaOfOwner = ({ stored }, label) => (
-  { [ACTING_AS]: ifChanged(stored.actingAs, ''), [LABEL]: ifChanged(stored.label, label) });
-
 /** Finds the label of a session that has just migrated. @param {Session} session */
 async function labelIfMissing(session) {
   if (!session.lacksMeta || !session.user || session.actingAs) return undefined;
@@ -87,8 +80,7 @@ async function saveWithoutUser(session) {
   const { id, unconfirmedId, readAt, newest } = session.stored;
   const write = new Write(session, '');
   const options = [
-    'LOGOUT', ...timeoutOptions(session, ''),
-    ...metaOption(deviceMetaIfMissing(session), metaOfOwner(session, '')),
+    'LOGOUT', ...timeoutOptions(session, ''), ...metaOption(deviceMetaIfMissing(session)),
   ];
   await session.sessions.retire?.(id);
   const reply = await write.send({
@@ -127,15 +119,15 @@ async function rotateForRenewal(session, id, graceMs) {
 /**
  * Gives the session a new id, and a user to act as or none. Earlier ids end at once, but the login
  * and its timeouts stay, by the rule "an impersonated session stays the impersonator's".
- * @param {Session} session @param {{id: string, actingAs?: string, isDerived?: boolean}} change
+ * @param {Session} session @param {{id: string, actingAs?: string}} change
  */
-async function rotateForImpersonation(session, { id, actingAs = '', isDerived }) {
+async function rotateForImpersonation(session, { id, actingAs = '' }) {
   const { user, stored } = session;
   const write = new Write(session, user);
   const meta = { [ACTING_AS]: ifChanged(stored.actingAs, actingAs) };
   const options = ['GRACE', 0, ...metaOption(session.meta(), meta)];
   await rotate(session, write, { id, user, actingAs }, {
-    command: rotateCommand(session, { id, options, isDerived }),
+    command: rotateCommand(session, { id, options }),
     undoAfter: noUndo,
   });
   session.graceUntil = 0;
@@ -144,16 +136,19 @@ async function rotateForImpersonation(session, { id, actingAs = '', isDerived })
 /**
  * Gives the session a new id and its user, by the rule "a login ends all earlier ids".
  * @param {Session} session
- * @param {{user: string, id: string, options?: Arg[], isDerived?: boolean}} login `isDerived` says
- *   that a duplicate login may try to store the same id
+ * @param {{user: string, id: string, options?: Arg[]}} login
  */
-async function rotateForLogin(session, { user, id, options: given = [], isDerived }) {
+async function rotateForLogin(session, { user, id, options: given = [] }) {
   invariant([user, ''].includes(session.user), "a login never rotates another user's session");
-  const { loginLabel: label, scope, sessions } = session;
+  const { loginLabel: label, scope, sessions, stored } = session;
   const write = new Write(session, user);
+  // A login ends an impersonation.
+  const own = {
+    [ACTING_AS]: ifChanged(stored.actingAs, ''), [LABEL]: ifChanged(stored.label, label),
+  };
   const options = [
     'USER', user, ...given, ...timeoutOptions(session, user),
-    ...metaOption(session.meta(), metaOfOwner(session, label)),
+    ...metaOption(session.meta(), own),
   ];
   // Suppose that a form ends the user's other devices and logs in again, and is sent twice. The
   // second request's revocation would refuse the first one's login as too old. So a request that
@@ -162,7 +157,7 @@ async function rotateForLogin(session, { user, id, options: given = [], isDerive
   const hasRevokedOwnUser = user === session.user && revokedAt(scope, sessions.namespace, user) > 0;
   const login = hasRevokedOwnUser ? undefined : loginOf(session, user);
   const leftMs = await rotate(session, write, { id, user, label, actingAs: '' }, {
-    command: rotateCommand(session, { id, options, login, isDerived }),
+    command: rotateCommand(session, { id, options, login }),
     undoAfter: noUndo,
     // A login replaces the lifetime, which the request may have read from Python's fields.
     alsoWritten: [LIFETIME, ...PYTHON_LIFETIME],
@@ -175,18 +170,14 @@ async function rotateForLogin(session, { user, id, options: given = [], isDerive
  * Builds a SESSION.ROTATE. With NOREUSE, the server refuses it if another request has already
  * replaced the old id, and does not take that for a stolen token.
  * @param {Session} session
- * @param {{id: string, options: Arg[], login?: Login, isDerived?: boolean}} rotation
+ * @param {{id: string, options: Arg[], login?: Login}} rotation
  * @returns {Plan['command']}
  */
-function rotateCommand({ id: oldId, sessions }, { id, options, login, isDerived }) {
-  return (args, seen) => {
-    const send = (/** @type {Arg[]} */ noReuse) => sessions.issue('ROTATE',
-      [tokenOf(oldId), 'TO', id, ...noReuse, ...options, ...args, ...seen], login);
-    // Without NOREUSE, every duplicate login would pass for a retry, and lose its changes. So on an
-    // older server, login.js uses a random id. A real retry omits it: see `allowRepeat`.
-    if (isDerived) return send(['NOREUSE']);
-    return sessions.features.overlaps.optional(['NOREUSE'], send);
-  };
+function rotateCommand({ id: oldId, sessions }, { id, options, login }) {
+  // Without NOREUSE, every duplicate login would pass for a retry, and lose its changes. A real
+  // retry omits it: see `allowRepeat`.
+  return (args, seen) => sessions.issue('ROTATE',
+    [tokenOf(oldId), 'TO', id, 'NOREUSE', ...options, ...args, ...seen], login);
 }
 
 /**

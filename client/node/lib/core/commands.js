@@ -1,7 +1,6 @@
 // Sends the session commands of one namespace, and retries those that are safe to repeat.
 'use strict';
 const { monotonicNow, sleep } = require('../clock');
-const { ServerFeatures } = require('../compat/older-servers');
 const { tokenOf } = require('../ids');
 const { CloakroomError, hasCode, record, sender, text, unless } = require('../link');
 const { AuthAge } = require('./auth-age');
@@ -52,15 +51,14 @@ function allowRepeat(command) {
 class Commands {
   #send;
   #authAge;
-  features = new ServerFeatures();
 
   /** @param {Pick<import('./sessions').Options, 'client' | 'namespace' | 'warn'>} options */
   constructor({ client, namespace, warn = console.warn }) {
-    this.#send = sender(client, warn);
+    this.#send = sender(client);
     if (typeof namespace !== 'string' || !namespace) throw new TypeError('namespace is required');
     this.namespace = namespace;
     this.warn = warn;
-    this.#authAge = new AuthAge(client, namespace, warn, this.features.authAge);
+    this.#authAge = new AuthAge(client, namespace, warn);
   }
 
   /**
@@ -109,8 +107,7 @@ class Commands {
    * @param {string} name @param {string} id @param {...Arg} args
    */
   follow(name, id, ...args) {
-    return this.features.oldIds.optional(['FOLLOW'], (follow) => (
-      this.onToken(name, id, ...args, ...follow)));
+    return this.onToken(name, id, ...args, 'FOLLOW');
   }
 
   /**
@@ -120,16 +117,6 @@ class Commands {
   async peek(id, ...options) {
     const reply = await this.follow('GET', id, ...options).catch(unless('REPLACED'));
     return record(reply);
-  }
-
-  /**
-   * Calls `send` with the option SEEN, if there is a version. The server then leaves out of a write
-   * the fields that SESSION.UPDATE has changed after that version.
-   * @template T @param {number | undefined} version @param {(seen: Arg[]) => Promise<T>} send
-   */
-  withSeen(version, send) {
-    if (version === undefined) return send([]);
-    return this.features.overlaps.optional(['SEEN', version], send);
   }
 
   /**

@@ -1,7 +1,7 @@
 // The end of a session: tells when it is, and postpones it after a read that has left that to the
 // store. Such a read is needed where a request can turn out to be passive after it.
 'use strict';
-const { clearTimeout, realNow, setTimeout } = require('../clock');
+const { clearTimeout, setTimeout } = require('../clock');
 const { onClose } = require('../listeners');
 
 /** @import { Session } from './session' */
@@ -42,10 +42,9 @@ function extendIfSlow(session, res, isPassive) {
  */
 async function timeLeft(sessions, id, isAboutToExtend = false) {
   if (!id) return undefined;
-  const times = await sessions.features.ttl.optional(['WITHTTL'], (withTtl) => (
-    sessions.peek(id, 'NODATA', 'NOTOUCH', ...withTtl)));
+  const times = await sessions.peek(id, 'NODATA', 'NOTOUCH', 'WITHTTL');
   if (!times.deadline) return undefined;
-  const { abs, deadline, seen, ttl = deadline - realNow() } = times;
+  const { abs, deadline, seen, ttl } = times;
   const leftMs = Number(ttl);
   if (!isAboutToExtend) return leftMs;
   return Math.min(Math.max(leftMs, deadline - seen), leftMs + (abs - deadline));

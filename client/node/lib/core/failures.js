@@ -43,8 +43,7 @@ async function failWrite(session, cause) {
  */
 async function failWithValidId(session, newId, error) {
   const { sessions } = session;
-  const hadNoEffect = hasCode(error, ...REFUSALS) || sessions.features.overlaps.isRefusal(error);
-  if (hadNoEffect) throw error;
+  if (hasCode(error, ...REFUSALS)) throw error;
   try {
     const found = await sessions.find(newId);
     if (found) session.stored = found;

@@ -28,8 +28,8 @@ const { State, liveState } = require('./state');
 // valid but does not match them, that id has been replaced and is in its grace period.
 const NEWEST = '.newest';
 // The name of the field that keeps the values overwritten by recent id renewals, as Undo[], oldest
-// first. Requests with a replaced id read these values, so they gain no new privileges. `__proto__`
-// is the only field name that version 0.2.0 hides from the application.
+// first. Requests with a replaced id read these values, so they gain no new privileges. No key of
+// the application can have this name.
 const UNDO = '__proto__';
 // The field in which the other packages list the digests of the ids that they have renewed.
 const DIGESTS = '_replaced_tokens';

@@ -103,7 +103,7 @@ async function rotateSession(session, attempt, derivedId) {
   }
 }
 
-/** @param {Session} session @param {Attempt & {id: string, isDerived?: boolean}} attempt */
+/** @param {Session} session @param {Attempt & {id: string}} attempt */
 function rotate(session, attempt) {
   if (attempt.call === 'impersonate') return rotateForImpersonation(session, attempt);
   return rotateForLogin(session, attempt);
@@ -118,10 +118,7 @@ function rotateToOwnId(session, attempt) {
 /** @param {Session} session @param {Attempt} attempt @param {string} derivedId */
 async function rotateToDerivedId(session, attempt, derivedId) {
   try {
-    // A server before 0.6.0 would take a duplicate login for a retry, and drop its changes.
-    await session.sessions.features.overlaps.use(
-      () => rotate(session, { ...attempt, id: derivedId, isDerived: true }),
-      () => rotateToOwnId(session, attempt));
+    await rotate(session, { ...attempt, id: derivedId });
   } catch (error) {
     if (!hasCode(error, 'EXISTS')) throw error;
     await rotateToOwnId(session, attempt); // Another session has, or has had, the derived id.
@@ -205,16 +202,13 @@ async function rotatePlaceholder(session, user, id) {
   const { cookieId, sessions } = session;
   invariant(cookieId, 'a placeholder belongs to a cookie id');
   const placeholder = placeholderId(cookieId);
-  const rotateIfUnused = async () => {
+  try {
     // Ask first, because a PUT of a replaced id would count as token reuse.
     const replaced = await sessions.replacementOf(placeholder);
     if (replaced) return false;
     await sessions.issue('PUT', [placeholder, '', 'NX', 'IDLE', JUST_REPLACED_MS / 1000]);
     await create(session, { user, id, placeholder });
     return true;
-  };
-  try {
-    return await sessions.features.overlaps.use(rotateIfUnused, async () => false);
   } catch (error) {
     const hasTakenEffect = session.id === id;
     const isUnavailable = hasCode(error, 'NOSESSION', 'REPLACED', 'EXISTS', 'QUOTA');

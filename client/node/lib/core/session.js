@@ -3,7 +3,6 @@
 // error.
 'use strict';
 const { monotonicNow } = require('../clock');
-const { CORE_METHODS, addOlderNames } = require('../compat/older-names');
 const { eitherId, newId, placeholderId } = require('../ids');
 const { invariant } = require('../invariant');
 const { DISK_FULL, noSession, unless } = require('../link');
@@ -409,7 +408,7 @@ class Session {
     if (this.actingAs) return this.sessions.endAll(this.actingAs, undefined, this.scope, reason);
     const handle = await this.handle();
     if (!handle) throw noSession();
-    return this.sessions.endOthers(this.user, { handle, id: this.id }, this.scope, reason);
+    return this.sessions.endOthers(this.user, handle, this.scope, reason);
   }
 
   /** @param {string} key @param {number} by */
@@ -457,7 +456,5 @@ class Session {
     return this.sessions.find(this.id, this.isPassive ? 'passive' : 'page');
   }
 }
-
-addOlderNames(Session, CORE_METHODS);
 
 module.exports = { Session };

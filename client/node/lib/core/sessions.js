@@ -1,8 +1,8 @@
 // Framework-independent access to the sessions of one namespace, with no per-request state.
 'use strict';
-const { explainUnavailable, olderReadOptions, revokeExceptId } = require('../compat/older-servers');
+const { monotonicNow } = require('../clock');
 const { idsOf, tokenOf } = require('../ids');
-const { DISK_FULL, hasCode, option, pages, record, unless } = require('../link');
+const { CloakroomError, DISK_FULL, hasCode, option, pages, record, unless } = require('../link');
 const { Commands } = require('./commands');
 const { hasTag, parseFull, parseJoined, viewOf } = require('./fields');
 const { ACTING_AS } = require('./meta');
@@ -50,6 +50,15 @@ const READ_OPTIONS = {
   noTouch: ['NOTOUCH', 'NOREUSE'],
 };
 const LEAVE_EXTENSION = ['NOEXTEND', 'WITHTTL'];
+// For how long SESSION.EXPLAIN is left out after the account was denied it.
+const EXPLAIN_PAUSE_MS = 60000;
+
+/** Adds the remedy if the account may not reach other sessions. @param {unknown} cause */
+function explainDenied(cause) {
+  if (!hasCode(cause, 'NOPERM')) throw cause;
+  throw new CloakroomError(`${cause.message}. To reach other sessions, grant the account `
+    + '+session.read +session.update', { cause });
+}
 
 /** @param {string} id @param {unknown} error rethrown unless it is REPLACED */
 function replacementIn(id, error) {
@@ -86,6 +95,7 @@ const moreRecent = (first, second) => (!first || second.agoMs < first.agoMs ? se
 
 class Sessions extends Commands {
   #hasWarnedOfPreset = false;
+  #explainDeniedUntil = 0;
 
   /** @param {Options} options */
   constructor({ client, namespace, graceMs, warn, lifetime, lifetimeIn, retire }) {
@@ -175,9 +185,8 @@ class Sessions extends Commands {
    * @param {string} id @returns {Promise<Replacement | undefined>}
    */
   async replacementOf(id) {
-    const ask = () => this.onToken('GET', id, 'NODATA', 'NOTOUCH', 'NOREUSE');
     try {
-      await this.features.oldIds.use(ask, async () => undefined);
+      await this.onToken('GET', id, 'NODATA', 'NOTOUCH', 'NOREUSE');
       return undefined;
     } catch (error) {
       return replacementIn(id, error);
@@ -185,23 +194,14 @@ class Sessions extends Commands {
   }
 
   /**
-   * Reads a session. Fails with REPLACED if a login or renewal has invalidated the id.
+   * Reads a session. Fails with REPLACED if a login or renewal has invalidated the id. The reply is
+   * a single string, which clients parse fastest.
    * @param {string} id @param {Purpose} purpose @param {Arg[]} check
    * @returns {Promise<Stored | undefined>}
    */
-  read(id, purpose = 'page', check = []) {
-    const { oldIds, ttl } = this.features;
-    const send = (/** @type {Arg[]} */ timing) => oldIds.use(
-      () => this.#readJoined(id, purpose, [...check, ...timing], timing.length > 0),
-      () => this.#readFull(id, purpose, check));
-    return purpose === 'undecided' ? ttl.optional(LEAVE_EXTENSION, send) : send([]);
-  }
-
-  /**
-   * Reads a session as a single string, which clients parse fastest.
-   * @param {string} id @param {Purpose} purpose @param {Arg[]} more @param {boolean} hasTtl
-   */
-  async #readJoined(id, purpose, more, hasTtl) {
+  async read(id, purpose = 'page', check = []) {
+    const hasTtl = purpose === 'undecided';
+    const more = hasTtl ? [...check, ...LEAVE_EXTENSION] : check;
     const token = tokenOf(id);
     const args = [token, 'JOINED', ...READ_OPTIONS[purpose], ...more, 'NS', this.namespace];
     const reply = await this.call('GET', token, args, (found) => hasTag(found, id));
@@ -221,16 +221,12 @@ class Sessions extends Commands {
    * @param {string} id @param {Purpose} purpose @param {number} seen
    */
   readUpdates(id, purpose, seen) {
-    return this.withSeen(seen, (args) => this.#readFull(id, purpose, args))
-      .catch(unless('REPLACED'));
+    return this.#readFull(id, purpose, option('SEEN', seen)).catch(unless('REPLACED'));
   }
 
   /** @param {string} id @param {Purpose} purpose @param {Arg[]} more */
   async #readFull(id, purpose, more) {
-    const options = READ_OPTIONS[purpose];
-    const get = (/** @type {string[]} */ known) => this.onToken('GET', id, ...known, ...more);
-    const reply = await this.features.oldIds.use(
-      () => get(options), () => get(olderReadOptions(options)));
+    const reply = await this.onToken('GET', id, ...READ_OPTIONS[purpose], ...more);
     if (reply === null) return undefined;
     return viewOf(parseFull(reply), id, purpose === 'reload', this.lifetimeIn);
   }
@@ -266,8 +262,10 @@ class Sessions extends Commands {
    * @param {string} id @param {string} reason
    */
   async explain(id, reason) {
-    const send = () => this.onToken('EXPLAIN', id, reason);
-    await this.features.explain.use(send, async () => {}).catch(() => {});
+    if (monotonicNow() < this.#explainDeniedUntil) return;
+    await this.onToken('EXPLAIN', id, reason).catch((error) => {
+      if (hasCode(error, 'NOPERM')) this.#explainDeniedUntil = monotonicNow() + EXPLAIN_PAUSE_MS;
+    });
   }
 
   /** @param {string} user @param {string} [currentId] @returns {Promise<api.Device[]>} */
@@ -284,7 +282,7 @@ class Sessions extends Commands {
 
   /** @param {string} user @param {string} handle */
   async readDevice(user, handle) {
-    const reply = await this.inNamespace('READ', user, handle).catch(explainUnavailable);
+    const reply = await this.inNamespace('READ', user, handle).catch(explainDenied);
     return reply ? record(reply) : undefined;
   }
 
@@ -293,16 +291,12 @@ class Sessions extends Commands {
    * @param {string} user @param {...Arg} args
    */
   updateDevices(user, ...args) {
-    return this.inNamespace('UPDATE', user, ...args).then(Number, explainUnavailable);
+    return this.inNamespace('UPDATE', user, ...args).then(Number, explainDenied);
   }
 
-  /**
-   * Sends SESSION.REVOKE, with its reason if the server takes one.
-   * @param {string} user @param {string} reason @param {...Arg} args
-   */
+  /** @param {string} user @param {string} reason @param {...Arg} args */
   revoke(user, reason, ...args) {
-    return this.features.reason.optional(['REASON', reason], (given) => (
-      this.inNamespace('REVOKE', user, ...args, ...given)));
+    return this.inNamespace('REVOKE', user, ...args, 'REASON', reason);
   }
 
   /** @param {string} user @param {string} handle @param {string} reason */
@@ -337,13 +331,11 @@ class Sessions extends Commands {
 
   /**
    * Ends all of the user's sessions but one, even if that one has got a new id meanwhile.
-   * @param {string} user @param {{handle: string, id: string}} spared
+   * @param {string} user @param {string} handle of the session to spare
    * @param {Scope | undefined} scope the caller's request context @param {string} reason
    */
-  endOthers(user, { handle, id }, scope, reason) {
-    const revoking = this.features.oldIds.use(
-      () => this.revoke(user, reason, 'ALL', 'EXCEPTHANDLE', handle),
-      () => revokeExceptId(this, user, id));
+  endOthers(user, handle, scope, reason) {
+    const revoking = this.revoke(user, reason, 'ALL', 'EXCEPTHANDLE', handle);
     return asOwnRevocation(revoking.then(Number), this.namespace, user, scope);
   }
 

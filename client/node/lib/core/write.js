@@ -1,7 +1,7 @@
 // One write to an existing session. It works out which fields have changed, and sends them so that
 // they merge with those of other requests, by the rule "saves merge". changes.js has its callers.
 'use strict';
-const { hasCode } = require('../link');
+const { hasCode, option } = require('../link');
 const { failWrite } = require('./failures');
 const { NEWEST, UNDO, changeOptions, changedNames, encode } = require('./fields');
 
@@ -85,8 +85,8 @@ class Write {
     const session = this.#session;
     // Only a user's session can have been updated, and a logout must be able to remove any field.
     const keepsUpdates = this.#user !== '' && this.old.user !== '';
-    const command = (/** @type {Arg[]} */ args) => session.sessions.withSeen(
-      keepsUpdates ? this.old.seen : undefined, (seen) => plan.command(args, seen));
+    const command = (/** @type {Arg[]} */ args) => (
+      plan.command(args, keepsUpdates ? option('SEEN', this.old.seen) : []));
     let base = session.stored;
     for (let conflicts = 0; conflicts < UNDO_CONFLICTS_MAX; conflicts++) {
       const args = this.#prepare(plan, base);

@@ -30,7 +30,7 @@ const { counted, option } = require('../link');
  * @property {number} time when the snapshot was taken, on the monotonic clock
  * @property {number} serial a sequence number that increases with each read or write
  * @property {number} [idle] the idle timeout in seconds
- * @property {number} [ttlMs] how long the session had left, if the server has said so
+ * @property {number} [ttlMs] how long the session had left when it was loaded
  * @property {number} [quietUntil] the time until which a touch would have no effect
  * @property {number} [expires] the stored cookie's expiry time, in Unix milliseconds
  * @property {boolean} [isManaged] whether the session comes from the managed store, which omits
@@ -264,9 +264,8 @@ class Records {
    *   failed
    */
   async save(id, idle, options, { login, seen } = {}) {
-    const { sessions } = this;
-    const reply = await sessions.withSeen(seen, (last) => (
-      sessions.onId('SAVE', keyOf(id), ['IDLE', idle, ...options, ...last], login)));
+    const args = ['IDLE', idle, ...options, ...option('SEEN', seen)];
+    const reply = await this.sessions.onId('SAVE', keyOf(id), args, login);
     return reply?.[1];
   }
 
@@ -292,32 +291,24 @@ class Records {
     const current = await this.find(id);
     const seen = earlier?.user && earlier.handle === current.handle ? earlier.seen : undefined;
     if (seen === undefined || !(Number(current.seen) > seen)) return current;
-    const { updated } = await sessions.withSeen(seen, (last) => (
-      sessions.peek(keyOf(id), 'NODATA', 'NOTOUCH', ...last)));
+    const { updated } = await sessions.peek(keyOf(id), 'NODATA', 'NOTOUCH', 'SEEN', seen);
     return { ...current, updated };
   }
 
   /**
    * Reads a session. The version is needed for the option SEEN, which a logout must omit. Without
    * the option `user` the store cannot recognize a logout, so it asks for no version.
-   * @param {string} id
+   * @param {string} id @returns {Promise<Read>}
    */
-  find(id) {
-    const { overlaps, ttl } = this.sessions.features;
-    const find = (/** @type {Arg[]} */ withVersion) => (
-      ttl.optional(['WITHTTL'], (withTtl) => this.#find(id, [...withVersion, ...withTtl])));
-    return this.hasUser ? overlaps.optional(['WITHVERSION'], find) : find([]);
-  }
-
-  /** @param {string} id @param {Arg[]} options of SESSION.LOAD @returns {Promise<Read>} */
-  async #find(id, options) {
+  async find(id) {
+    const options = this.hasUser ? ['WITHVERSION', 'WITHTTL'] : ['WITHTTL'];
     const read = emptyRead(id);
     const reply = await this.sessions.onId('LOAD', keyOf(id), options);
     if (reply === null) return read;
     const [, idle, quietMs, handle, user] = reply;
     let at = 5;
-    if (options.includes('WITHVERSION')) read.seen = Number(reply[at++]);
-    if (options.includes('WITHTTL')) read.ttlMs = Number(reply[at++]);
+    if (this.hasUser) read.seen = Number(reply[at++]);
+    read.ttlMs = Number(reply[at++]);
     for (; at < reply.length; at += 2) read.fields.set(reply[at], reply[at + 1]);
     read.fields.delete(UNDO);
     const quietUntil = read.time + Number(quietMs);

@@ -4,8 +4,6 @@
 const { EventEmitter } = require('node:events');
 const { answer } = require('../answer');
 const { monotonicNow } = require('../clock');
-const { addOlderNames } = require('../compat/older-names');
-const { metadataMustKeepId } = require('../compat/older-workers');
 const { secondsLeft, timeLeft } = require('../core/extension');
 const { withChanges } = require('../core/fields');
 const { Reason, reasonIn } = require('../core/reasons');
@@ -16,7 +14,7 @@ const {
   hasStayedPassive, isMarked, markPassive, rememberExpiry, seemsPassive, unmark,
 } = require('../express/passive');
 const { DISK_FULL, hasCode, record, text, unless } = require('../link');
-const { warnIfOld } = require('../versions');
+const { checkFastifySession } = require('./fastify-session');
 const { settleOnFullDisk } = require('./full-disk');
 const { keepAlive } = require('./keep-alive');
 const { checkOptions } = require('./options');
@@ -73,9 +71,7 @@ class DropInStore extends Store {
   constructor(options) {
     super();
     checkOptions(options);
-    warnIfOld('express', options.warn);
-    warnIfOld('express-session', options.warn);
-    warnIfOld('@fastify/session', options.warn);
+    checkFastifySession(options.warn);
     this.#options = options;
     this.#records = new Records(options);
     this.#tracker = new Tracker(this.#records);
@@ -422,8 +418,7 @@ class DropInStore extends Store {
       return this.#inTurn(id, async () => null);
     }
     unmark(req);
-    const keepsId = metadataMustKeepId(request.reads.get(id)?.fields.get(METADATA), id);
-    const fields = this.#records.encode(session, keepsId ? undefined : id);
+    const fields = this.#records.encode(session, id);
     const meta = () => (req ? (this.#options.meta ?? defaultMeta)(req) : {});
     const findLabel = () => this.#records.labelOf(session, req);
     const write = { session, fields, idle, meta, findLabel, isOwn, isCopy, restarts: false };
@@ -460,7 +455,5 @@ class DropInStore extends Store {
     return result;
   }
 }
-
-addOlderNames(DropInStore);
 
 module.exports = { DropInStore };

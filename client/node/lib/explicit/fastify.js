@@ -3,7 +3,6 @@
 const { Stream } = require('node:stream');
 const { passportId } = require('../core/users');
 const { isPageHeader } = require('../headers');
-const { warnIfOld } = require('../versions');
 const { exchangesFor } = require('./exchange');
 const { sessionOf } = require('./facade');
 const { PublicSession } = require('./session');
@@ -61,7 +60,6 @@ const configOf = (request, reply) => request.routeOptions?.config ?? reply.conte
 
 /** @param {FastifyInstance} app @param {Options} options */
 async function cloakroom(app, options) {
-  warnIfOld('fastify', options.warn, app.version);
   const { user = (data) => passportId(data.passport) } = options;
   const { sessions, binding, open } = exchangesFor({ ...options, user });
   /** @type {WeakMap<object, Awaited<ReturnType<typeof open>>>} */

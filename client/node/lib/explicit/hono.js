@@ -1,7 +1,6 @@
 // The Hono middleware. It opens `c.var.session` before the route, and commits it afterwards.
 'use strict';
 const { isPageHeader, makePrivate } = require('../headers');
-const { warnIfOld } = require('../versions');
 const { exchangesFor } = require('./exchange');
 
 /** @import { Context, MiddlewareHandler } from 'hono' */
@@ -34,7 +33,6 @@ function routePathOf(req) {
 /** @param {Options} options @returns {MiddlewareHandler} */
 function cloakroom(options) {
   const { sessions, binding, open } = exchangesFor(options);
-  warnIfOld('hono', options.warn);
 
   /** @type {MiddlewareHandler} */
   const middleware = async (c, next) => {

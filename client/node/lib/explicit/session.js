@@ -2,7 +2,6 @@
 // time on the internal `Session` of ../core, and issues the cookie after each.
 'use strict';
 const { tokenHeaders } = require('../bearer');
-const { addOlderNames } = require('../compat/older-names');
 const { secondsLeft, timeLeft } = require('../core/extension');
 const { reasonIn } = require('../core/reasons');
 const { beginLogin } = require('../core/scope');
@@ -372,7 +371,5 @@ class PublicSession {
     return this.#settings.canSetCookie?.() ?? true;
   }
 }
-
-addOlderNames(PublicSession);
 
 module.exports = { PublicSession, formatOf };

@@ -2,7 +2,6 @@
 // wraps the internal `Sessions` of ../core, which the managed store for Express uses too.
 'use strict';
 const { bearerIdOf } = require('../bearer');
-const { addOlderNames } = require('../compat/older-names');
 const { labelFinder } = require('../core/meta');
 const { reasonIn } = require('../core/reasons');
 const { beginLogin, callerScope, currentScope } = require('../core/scope');
@@ -181,7 +180,5 @@ class PublicSessions {
     this.#sockets.socketIo.guard(io);
   }
 }
-
-addOlderNames(PublicSessions);
 
 module.exports = { PublicSessions };

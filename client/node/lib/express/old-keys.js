@@ -23,7 +23,7 @@ const isFinal = (error) => (
  * Returns the name of the marker which records that a connect-redis key was migrated. The marker is
  * never deleted, because old workers can rewrite the key, even after a logout. The marker is stored
  * both as an empty session, which survives FLUSHDB and key eviction, and as a plain key, which
- * survives session eviction and is read by version 0.4.0.
+ * survives session eviction.
  * @param {string} key
  */
 const markOf = (key) => `cloakroom:moved:${createHash('sha256').update(key).digest('hex')}`;

@@ -2,7 +2,6 @@
 'use strict';
 const expressSession = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
-const { addOlderNames } = require('../compat/older-names');
 const { extendIfDue, secondsLeft, timeLeft } = require('../core/extension');
 const { Impersonator } = require('../core/impersonator');
 const { checkLoginMarker } = require('../core/login-marker');
@@ -16,7 +15,6 @@ const { REQUEST_OPTIONS, deviceCheck } = require('../device');
 const { CloakroomError, record, text, unless } = require('../link');
 const { Sockets } = require('../sockets/sockets');
 const { stopOnClose } = require('../sockets/watcher');
-const { warnIfOld } = require('../versions');
 const {
   RESERVED_KEYS, defaultMeta, isExpired, secondsOf, snapshot, withExpiry,
 } = require('./data');
@@ -97,8 +95,6 @@ class CloakroomStore extends expressSession.Store {
   /** @param {api.StoreOptions} options */
   constructor(options) {
     super();
-    warnIfOld('express', options.warn);
-    warnIfOld('express-session', options.warn);
     deviceCheck(options); // Validates the device options.
     this.#options = options;
     this.#sessions = new Sessions({
@@ -465,7 +461,5 @@ class CloakroomStore extends expressSession.Store {
     this.#sockets.socketIo.guard(io);
   }
 }
-
-addOlderNames(CloakroomStore);
 
 module.exports = { CloakroomStore };

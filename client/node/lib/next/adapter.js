@@ -8,16 +8,10 @@ const { dropIfEnded } = require('../explicit/draft');
 const { exchangesFor } = require('../explicit/exchange');
 const { responseFor } = require('../explicit/fetch');
 const { singleton } = require('../singleton');
-const { requireNext } = require('../versions');
 const { trackResponses } = require('./responses');
 const { RequestState } = require('./request-state');
 
 /** @import * as api from '../../next' */
-
-const checkNext = () => requireNext(require('next/package.json').version);
-// An old version fails `next build`. `next dev` has no such step, and fails each call instead.
-const IS_DEVELOPMENT = process.env.NODE_ENV === 'development';
-if (!IS_DEVELOPMENT) checkNext();
 
 /**
  * Next.js bundles this package separately for proxy.ts, pages and routes, and loads it again at
@@ -70,7 +64,6 @@ function cloakroom({ client, ...options }, next = requestApi) {
   const states = shared.states[key];
 
   async function currentRequest() {
-    if (IS_DEVELOPMENT) checkNext();
     // Reading the headers makes Next.js stop prerendering, and throw in a shared cache function.
     const [headers, jar] = await Promise.all([next.headers(), next.cookies(), io()]);
     const res = shared.responseOf(headers);

@@ -2,7 +2,6 @@
 // recovery.
 'use strict';
 const { nextTick } = require('../clock');
-const { tooOld, warnIfOld } = require('../versions');
 const { stopOnClose } = require('./watcher');
 
 /** @import { CloseReason, Watch } from '../../sockets' */
@@ -38,7 +37,6 @@ function delayEvents(client) {
 
 class SocketIo {
   #watcher;
-  #warn;
   #forSockets;
   /** The servers, adapters and middlewares that are already guarded. @type {WeakSet<object>} */
   #guarded = new WeakSet();
@@ -48,11 +46,10 @@ class SocketIo {
    */
   #connections = new WeakMap();
 
-  /** @param {Watcher} watcher @param {((message: string) => void) | undefined} warn
+  /** @param {Watcher} watcher
    * @param {(middleware: any) => any} [forSockets] wraps a middleware that may read the session */
-  constructor(watcher, warn, forSockets) {
+  constructor(watcher, forSockets) {
     this.#watcher = watcher;
-    this.#warn = warn;
     this.#forSockets = forSockets;
   }
 
@@ -61,9 +58,7 @@ class SocketIo {
    * @param {any} io
    */
   guard(io) {
-    if (typeof io?.of !== 'function') throw new TypeError('guard needs a server of Socket.IO');
-    if (!io._nsps) throw tooOld('socket.io'); // Version 2 keeps its namespaces elsewhere.
-    warnIfOld('socket.io', this.#warn);
+    if (!io?._nsps) throw new TypeError('guard needs a server of Socket.IO 4');
     const middlewares = (this.#forSockets && io.engine?.middlewares) ?? [];
     middlewares.forEach((/** @type {any} */ middleware, /** @type {number} */ at) => {
       if (this.#guarded.has(middleware)) return;

@@ -20,7 +20,7 @@ class Sockets {
   #closeCodes;
 
   /** @param {Pick<Options, 'client' | 'namespace' | 'warn'> & WatchOptions} options
-   * @param {ConstructorParameters<typeof SocketIo>[2]} [forSockets] */
+   * @param {ConstructorParameters<typeof SocketIo>[1]} [forSockets] */
   constructor(options, forSockets) {
     this.#closeCodes = options.closeCodes ?? {};
     for (const [reason, code] of Object.entries(this.#closeCodes)) {
@@ -28,7 +28,7 @@ class Sockets {
       throw new RangeError(`closeCodes.${reason} is no close reason, or is not 3000 to 4999`);
     }
     this.watcher = new Watcher(options);
-    this.socketIo = new SocketIo(this.watcher, options.warn, forSockets);
+    this.socketIo = new SocketIo(this.watcher, forSockets);
   }
 
   /** @param {any} socket @param {Session | undefined} session */

@@ -352,7 +352,7 @@ class Watcher {
 
   /** Warns about errors that a retry cannot fix. @param {any} error */
   #warnIfRefused(error) {
-    const refusal = /^(ERR|NOPERM|NOAUTH|WRONGPASS) [^,]*/.exec(error?.message);
+    const refusal = /^(ERR|NOPERM|NOAUTH|WRONGPASS) .*/.exec(error?.message);
     if (refusal) this.#warnOnce(`the server refuses a command for sockets: ${refusal[0]}`);
   }
 

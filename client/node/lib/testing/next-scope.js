@@ -3,7 +3,6 @@
 // internals.
 'use strict';
 const { AsyncLocalStorage } = require('node:async_hooks');
-const { requireNext } = require('../versions');
 
 /**
  * @typedef {object} Scope
@@ -35,7 +34,6 @@ function working(storage) {
 
 /** @template T @param {Scope} scope @param {() => T} work */
 function runInNext({ kind, url, headers, onCookies, onAfter }, work) {
-  requireNext();
   const { workAsyncStorage } = internal('app-render/work-async-storage.external');
   const { workUnitAsyncStorage } = internal('app-render/work-unit-async-storage.external');
   const { actionAsyncStorage } = internal('app-render/action-async-storage.external');

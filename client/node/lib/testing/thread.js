@@ -44,7 +44,7 @@ function launch() {
       + "Install the package cloakroom-server from its file, set CLOAKROOM_SERVER to the program's "
       + 'path, or set CLOAKROOM_TEST_URLS to servers in test mode, as on macOS and Windows')));
     server.on('close', (status, signal) => reject(new Error(`${program} has not started in test `
-      + `mode, which needs version 0.5.0 (exit status ${status ?? signal}): ${output.trim()}`)));
+      + `mode (exit status ${status ?? signal}): ${output.trim()}`)));
   });
 }
 
