@@ -1,7 +1,7 @@
 """A typed Cloakroom client using redis-py. The session stores are `cloakroom.django`,
 `cloakroom.flask` and `cloakroom.asgi`. Other frameworks use `cloakroom.core`."""
 
-from . import _versions, asgi  # noqa: F401
+from . import asgi
 from ._calls import AsyncCloakroom, Cloakroom
 from ._checker import Reason
 from ._errors import (Blocked, CookieNotSendable, Error, Exists, NoCookie, NoSession, NoUser,

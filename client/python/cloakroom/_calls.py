@@ -1,6 +1,5 @@
 """Typed Python methods for the commands of one namespace."""
 
-import functools
 from collections.abc import Collection, Mapping
 from datetime import datetime
 from typing import Any, Literal
@@ -9,7 +8,7 @@ from uuid import UUID
 from . import _replies as read
 from ._context import recording_revocation
 from ._errors import WrongDevice
-from ._history import ALL_ENDED, DEVICE_ENDED, OTHERS_ENDED, reason_or, with_reason
+from ._history import ALL_ENDED, DEVICE_ENDED, OTHERS_ENDED, reason_or
 from ._presented import presented_tokens
 from ._replies import Device, Ended, Friend, FriendCounts, FriendState, Page, Session, User
 from ._updates import Rules, Update, request_sessions
@@ -21,10 +20,6 @@ Fields = Mapping[str, Arg]
 
 def _paging(cursor: str | None, count: int | None) -> list[Arg]:
     return option("CURSOR", cursor) + option("COUNT", count)
-
-
-def _send_once(*command: Arg) -> Plan[Any]:
-    return (yield command)
 
 
 class _Sessions(Sender):
@@ -86,9 +81,8 @@ class _Sessions(Sender):
     def end_device(self, user: Id, handle: str, *, reason: str | None = None) -> Plan[bool]:
         """Ends one session of a user. False if the user has none with that handle. The history and
         the audit log show `reason`."""
-        revoke = functools.partial(_send_once, "SESSION.REVOKE", self.namespace, user,
-                                   "HANDLE", 1, handle)
-        return bool((yield from with_reason(revoke, reason_or(DEVICE_ENDED, reason))))
+        return bool((yield ["SESSION.REVOKE", self.namespace, user, "HANDLE", 1, handle,
+                            "REASON", reason_or(DEVICE_ENDED, reason)]))
 
     @call
     def end_all_devices(self, user: Id, keep: str | None = None, *,
@@ -105,8 +99,7 @@ class _Sessions(Sender):
         with recording_revocation(command):
             if spared:
                 return (yield from spared.end_other_devices(reason))
-            revoke = functools.partial(_send_once, *command, *option("EXCEPT", keep))
-            return (yield from with_reason(revoke, reason))
+            return int((yield [*command, *option("EXCEPT", keep), "REASON", reason]))
 
     @call
     def update_all_devices(self, user: Id, set: Mapping[str, Any] | None = None,

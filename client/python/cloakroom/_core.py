@@ -15,7 +15,6 @@ from collections.abc import Callable
 from datetime import datetime
 
 from ._codec import Data
-from ._compat.detection import SINCE_0_4
 from ._context import Context
 from ._errors import NoSession, Replaced, VersionConflict, invariant, is_disk_full
 from ._format import EXPIRES, REPLACED, digest
@@ -25,6 +24,7 @@ from ._migration import TakeOver
 from ._reader import Reader
 from ._record import Record
 from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES
+from ._replies import ACTING_AS, USER_LABEL
 from ._request_cookie import CookieUse
 from ._socket_access import SocketAccess
 from ._state import ANONYMOUS, ENDED, LOGGED_IN, SUPERSEDED, Snapshot
@@ -261,8 +261,7 @@ class RequestSession(Reader, Impersonation):
         invariant(self.state is not ANONYMOUS, "An anonymous session has no user to remove")
         self._delete_from_old_store(token)
         self.updated_keys = frozenset()  # Write all changes: an updated key may name the user.
-        meta = self._emptied_login_meta()
-        args = limits(new.lifetime, LONGEST_S) + paired("META", meta) + self._changes(new, {})
+        args = limits(new.lifetime, LONGEST_S) + self._changes(new, {})
         try:
             version = yield from self._on_keeping_updates("SET", "LOGOUT", *args)
         except VersionConflict as logged_out:
@@ -273,7 +272,7 @@ class RequestSession(Reader, Impersonation):
             # is the only command that still accepts such a token.
             yield from self.destroy(token)
             raise
-        self._record_meta(meta)
+        self._record_meta({ACTING_AS: "", USER_LABEL: ""})  # LOGOUT has emptied both.
         self.deletes_device_cookie = True
         self.handle = ""
         self.seen_version = version
@@ -310,13 +309,12 @@ class RequestSession(Reader, Impersonation):
         """Spares this session by its handle, because another request may have replaced its token.
         Returns how many sessions have ended."""
         assert self.token is not None
-        by_token = self._revoke_all_but_token(self.token, reason)
+        token = self.token
         yield from self.fetch_handle()
         if not self.handle:
-            return (yield from by_token)
+            return (yield from self._revoke_all_but_token(token, reason))
         self._spared_handle = self.handle
-        by_handle = self.store.revoke(self.user, reason, "ALL", "EXCEPTHANDLE", self.handle)
-        return (yield from self.store.server.run(SINCE_0_4, by_handle, fallback=by_token))
+        return (yield from self.store.revoke(self.user, reason, "ALL", "EXCEPTHANDLE", self.handle))
 
     def _revoke_all_but_token(self, token: str, reason: str) -> Plan[int]:
         if self.socket_access:

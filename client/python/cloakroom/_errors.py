@@ -6,12 +6,17 @@ from collections.abc import Iterable
 
 _TOKEN_LENGTH_MIN = 16
 _broken_invariants: set[str] = set()
-# The commands that every supported server version has. The pattern below matches the "unknown
-# command" errors of both Redis and RedisCluster.
+# The commands whose absence shows that the server is no Cloakroom. The patterns below match the
+# "unknown command" errors of both the server and RedisCluster.
 _BASIC = (r"(?:SESSION\.(?:ANON|CREATE|DESTROY|ENDED|GET|INCR|LIST|POLICY|PUT|REVOKE|ROTATE|SET"
           r"|WHY)|ID\.(?:BLOCK|NEXT|UUID)|(?:USER|FRIEND)\.(?:ADD|CHECK|CLEAR|CREATE|DELETE|FIND"
           r"|GET|LIST|REMOVE|REPAIR|SCAN|SET)|FRIEND\.COUNT)")
 _NOT_CLOAKROOM = re.compile(rf"(?i)unknown command .({_BASIC})\b|({_BASIC}) command doesn't exist")
+# A node lacks another command or an option, or knows that a node does. A PARTIAL quotes a shard.
+_OURS = r"(?i:SESSION|USER|FRIEND|ID|TEST)\."
+_UNSUPPORTED = re.compile(rf"(PARTIAL [^:]*: ERR )?(unknown option '|unknown command .{_OURS}"
+                          rf"|{_OURS}\w+ command doesn't exist|.* version 0\.[2-7]\.0 on all)")
+_NEEDS_UPGRADE = "This needs Cloakroom 0.7.0 or later on all nodes"
 
 
 def log() -> logging.Logger:
@@ -40,6 +45,13 @@ def warn_of_dropped_save() -> None:
     log().warning("A session has ended during its request, whose changes are dropped")
 
 
+def with_remedy(text: str) -> str:
+    """Adds the remedy to the error of a server that lacks a command or an option."""
+    if _UNSUPPORTED.match(text) and _NEEDS_UPGRADE not in text:
+        return f"{text}. {_NEEDS_UPGRADE}"
+    return text
+
+
 def _reworded(text: str, secrets: Iterable[str]) -> str:
     if found := _NOT_CLOAKROOM.search(text):
         return (f"This is not a Cloakroom server: it does not know {found[1] or found[2]}. "
@@ -48,12 +60,12 @@ def _reworded(text: str, secrets: Iterable[str]) -> str:
     text = text.partition(", with args beginning with")[0]
     for secret in secrets:
         text = text.replace(secret, "(redacted)")
-    return text
+    return with_remedy(text)
 
 
 def reword(error: BaseException | None, arguments: Iterable[object]) -> None:
     """Rewrites an error and its causes to remove quoted arguments that may be tokens. If the server
-    is a plain Redis rather than Cloakroom, the new message says so."""
+    is a plain Redis rather than Cloakroom, or is too old, the new message says so."""
     secrets = [each if isinstance(each, str) else each.decode("latin-1") for each in arguments
                if isinstance(each, str | bytes) and len(each) >= _TOKEN_LENGTH_MIN]
     seen = set()

@@ -3,11 +3,7 @@
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ._compat.detection import refuses_reason
-from ._errors import Partial, log
-from ._redis_py import ERROR_REPLIES
-from ._send import Command
-from ._wire import Plan
+from ._errors import log
 
 Label = str | Callable[[Any], object]  # The name of an attribute or key, or a function.
 
@@ -18,7 +14,6 @@ PASSWORD_CHANGED = "password changed"
 REPLACED_BY_LOGIN = "replaced by a login"
 
 _BYTES_MAX = 200
-_REFUSALS: tuple[type[Exception], ...] = (Partial, *ERROR_REPLIES)
 
 
 def shortened(text: str) -> str:
@@ -30,17 +25,6 @@ def reason_or(default: str, reason: str | None) -> str:
     if not isinstance(reason, str | None):
         raise TypeError(f"reason must be a string, not a {type(reason).__name__}")
     return shortened(reason or default)
-
-
-def with_reason(revoke: Command, reason: str) -> Plan[int]:
-    """Sends a revocation, and returns its count. A server before 0.7.0 gets it without a reason.
-    If only some shards are that old, their refusal arrives as PARTIAL."""
-    try:
-        return int((yield from revoke("REASON", reason)))
-    except _REFUSALS as error:
-        if not refuses_reason(error):
-            raise
-    return int((yield from revoke()))
 
 
 def checked_label(option: object, name: str = "label") -> Label | None:

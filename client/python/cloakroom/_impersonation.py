@@ -35,8 +35,8 @@ class Impersonation(Login):
         return self.user if self.acting_as else self._foreign_impersonator()
 
     def _foreign_impersonator(self) -> str:
-        """Releases up to 0.6.0 store an impersonation as the customer's own login. Returns the
-        employee of such a session, or ""."""
+        """A session may store an impersonation as the customer's own login, as one from another
+        store does. Returns the employee of such a session, or ""."""
         keys = self.store.impersonator_keys
         if self.acting_as or self._saved.fields.keys().isdisjoint(keys):
             return ""

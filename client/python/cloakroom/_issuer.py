@@ -211,9 +211,8 @@ class Issuer(Record, DeviceState):
     def _rotate_command(self, token: str, new: Snapshot, private: Fields, *args: Arg,
                         also_remove: Iterable[str] = ()) -> Command:
         """Prepares the SESSION.ROTATE that saves the session under `token`."""
-        assert self.token is not None
         rotate = self._repeatable_rotation(token, new, private, *args, also_remove=also_remove)
-        return functools.partial(self.store.rotate_once, self.token, rotate)
+        return functools.partial(self.store.rotate_once, rotate)
 
     def _repeatable_rotation(self, token: str, new: Snapshot, private: Fields, *args: Arg,
                              also_remove: Iterable[str]) -> Command:
@@ -254,7 +253,7 @@ class Issuer(Record, DeviceState):
     def _destroy_own(self, token: str) -> Plan[int]:
         """Another request may have replaced this request's token a moment ago. The session must
         still end, by the rule "a logout ends all ids", and that is no reuse."""
-        return self.store.without_reuse("FOLLOW", "DESTROY", token)
+        return self.store.on("DESTROY", token, "FOLLOW")
 
     def _record_destroyed(self, token: str, is_own: bool) -> None:
         cookie = self._followed_cookie()

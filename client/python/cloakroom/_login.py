@@ -52,8 +52,6 @@ class Login(Issuer):
 
     auth_at: int | None = None  # When the credentials for the next login were fetched.
     label: str | None = None  # The next login's label, or None to let the store find it.
-    # Whether the login stands in for a renewal, with which a duplicate login may still begin.
-    includes_renewal = False
     # A session that this request has ended or left. A later login may copy its data.
     _left_session: PreviousSession | None = None
     _label_meta: Mapping[str, str] = {}  # The label of the login that is being stored, if any.
@@ -126,7 +124,7 @@ class Login(Issuer):
     def _meta_for_own_session(self, label_meta: Mapping[str, str]) -> dict[str, str]:
         """A login ends any impersonation. A user who logs in again keeps her label, unless she has
         a new one."""
-        meta = self._emptied_login_meta()
+        meta = dict.fromkeys(sorted(self._login_meta_names), "")
         if self.user:
             meta.pop(USER_LABEL, None)
         return {**meta, **label_meta}
@@ -196,10 +194,7 @@ class Login(Issuer):
                 yield from self._rotate_session(user, new)
                 return
             except Replaced:
-                if self.user or not self.includes_renewal:
-                    raise
-                # A Django worker of 0.6.0 may have renewed the id, and not yet logged in.
-                self.is_known_late = True
+                raise  # A duplicate login may have replaced it.
             except NoSession:
                 # The token may only be superseded. By the rule "a superseded request can finish",
                 # this login then begins a new session, and ends the renewed one.
@@ -286,7 +281,7 @@ class Login(Issuer):
             if self.auth_at is not None:
                 return (yield from login("AUTHAT", self.auth_at))
             age = self.context.age(self.store.namespace, user)
-            return (yield from self.store.with_age(login, age))
+            return (yield from login("AUTHAGE", age))
         except Revoked as error:
             log().warning("A login is refused: %s. %s", error, _ADVICE)
             raise Revoked(f"{error}. {_ADVICE}") from None
@@ -381,7 +376,7 @@ class Login(Issuer):
         token = self.next_token(user)
         rotate = functools.partial(self.store.on, "ROTATE", placeholder, "TO", token, "USER", user,
                                    *args)
-        rotate_once = functools.partial(self.store.rotate_once, placeholder, rotate)
+        rotate_once = functools.partial(self.store.rotate_once, rotate)
         reply = yield from self._issue(token, user, self._unless_revoked(user, rotate_once))
         yield from self._enter_new_session(token, user, new, named(reply), version, previous)
 

@@ -1,6 +1,6 @@
 """Marks old sessions and cookies as migrated, so that they cannot return after a logout. A marker
 is an anonymous session, which outlasts FLUSHDB and the eviction of keys. Callers also write a plain
-key, which outlasts the eviction of sessions, and which workers of 0.4.0 read."""
+key, which outlasts the eviction of sessions."""
 
 import hashlib
 from collections.abc import Collection

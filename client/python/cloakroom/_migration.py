@@ -50,11 +50,17 @@ class TakeOver:
     keep: bool  # Whether old workers still need the old sessions.
 
 
-def take_over_options(take_over: Mapping[str, Any] | None, since: datetime | None,
-                      keep: bool) -> tuple[datetime | None, bool]:
-    """Returns `since` and `keep` from the option `take_over`, or from the legacy options."""
+def check_not_removed(name: str, successor: str) -> None:
+    """Raises TypeError for an option that is now a key of `successor`, the option `take_over`.
+    Ignoring it would log out the users who have not migrated."""
+    if key := {"switched_at": "since", "keep_old": "keep"}.get(str(name).lower()):
+        raise TypeError(f'the option {name} is removed: use the key "{key}" of {successor}')
+
+
+def take_over_options(take_over: Mapping[str, Any] | None) -> tuple[datetime | None, bool]:
+    """Returns `since` and `keep` from the option `take_over`."""
     if take_over is None:
-        return since, keep
+        return None, False
     if not isinstance(take_over.get("since"), datetime) or take_over.keys() - {"since", "keep"}:
         raise ValueError(f"take_over must have the datetime since, and may have keep: {take_over}")
     return take_over["since"], bool(take_over.get("keep"))

@@ -7,8 +7,7 @@ import inspect
 import weakref
 from typing import Any
 
-from ._redis_py import library_of
-from ._versions import REUSES_INTERRUPTED_CONNECTIONS
+from ._redis_py import REUSES_INTERRUPTED_CONNECTIONS, library_of
 
 # Maps each asyncio client to the event loop that first used it, and to its copies for other loops.
 _loops: "weakref.WeakKeyDictionary[Any, tuple[object, dict[object, tuple[Any, object]]]]" = (

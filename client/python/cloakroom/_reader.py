@@ -3,17 +3,15 @@ is superseded or it has expired. Also extends the session, and tells when it end
 
 import contextlib
 import functools
-import time
 from collections.abc import Sequence
 from datetime import datetime
 
 from . import _clock
 from ._activity import ORDINARY, PASSIVE, UNDECIDED, Activity
 from ._codec import Data, fingerprints
-from ._compat.detection import SINCE_0_7
-from ._compat.workers import was_saved_without_expiry
 from ._device_state import NO_DEVICE
 from ._errors import NoSession, Replaced, VersionConflict, WrongDevice, is_disk_full, warn
+from ._expiry import was_saved_without_expiry
 from ._format import NEWEST, REPLACED, is_superseded
 from ._issuer import Issuer
 from ._lifetimes import Lifetime, end_of, time_left, timeout
@@ -67,7 +65,7 @@ class Reader(Issuer):
         self.due_within_s = None
         try:  # Unlike SESSION.TOUCH, a read needs no further permission, and works on a full disk.
             with contextlib.suppress(NoSession):
-                yield from self.store.without_reuse("FOLLOW", "GET", token, "NODATA", resend=False)
+                yield from self.store.on("GET", token, "NODATA", "FOLLOW", resend=False)
         except CLIENT_ERRORS as error:
             warn("A session cannot be extended", error)
 
@@ -77,16 +75,14 @@ class Reader(Issuer):
             return None
         if self.activity is ORDINARY:
             yield from self.extend()
-        get = functools.partial(self.store.without_reuse, "FOLLOW", "GET", self.token, "NODATA",
-                                "NOTOUCH", resend=False)
         try:
-            reply = yield from self.store.server.run(SINCE_0_7, get("WITHTTL"), fallback=get())
+            reply = yield from self.store.on("GET", self.token, "NODATA", "NOTOUCH", "WITHTTL",
+                                             "FOLLOW", resend=False)
         except NoSession:
             return None
         if not reply:
             return None
-        found = named(reply)
-        left_s: float = found.get("ttl", found["deadline"] - time.time() * 1000) / 1000
+        left_s: float = named(reply)["ttl"] / 1000
         return left_s if self.valid_until is None else min(left_s, self.valid_until - _clock.now())
 
     def _device_checks(self, token: str) -> Sequence[Arg]:
@@ -182,7 +178,8 @@ class Reader(Issuer):
         return data
 
     def _acting_as(self, stored: Stored) -> str:
-        """A worker of 0.6.0 leaves the meta as it is when it logs the employee out, or in again."""
+        """Ignores a meta that has outlasted its impersonation: the session has no user, or its data
+        name the employee himself."""
         if not stored.user or self.store.stored_user(stored.fields) == stored.user:
             return ""
         return text(stored.meta[ACTING_AS])

@@ -8,8 +8,8 @@ from typing import Any
 
 from ._activity import ORDINARY
 from ._codec import INTEGER, Data, Fields
-from ._compat.workers import EXTRA_IDLE_S
 from ._errors import NoSession, Replaced, VersionConflict
+from ._expiry import EXTRA_IDLE_S
 from ._format import RENEWAL_FIELDS, is_superseded
 from ._lifetimes import LONGEST_S, Lifetime, end_of, fit_lifetime, limits, timeout
 from ._previous import read_latest
@@ -291,8 +291,8 @@ class Record:
         return listed("DEL", removed) + args if removed else args
 
     def _expiry_field(self, lifetime: Lifetime, version: int) -> Fields:
-        """Builds the field VALID_UNTIL, for a write that gives the session `version`. Workers of
-        earlier releases read it too, and _compat/workers.py explains its form."""
+        """Builds the field VALID_UNTIL, for a write that gives the session `version`. _expiry.py
+        explains its form."""
         if self._reads_prolong:
             return {}
         end = end_of(lifetime)
@@ -306,10 +306,6 @@ class Record:
         if user and not self._reads_prolong and isinstance(lifetime, int):
             lifetime += EXTRA_IDLE_S
         return limits(lifetime, absolute)
-
-    def _emptied_login_meta(self) -> dict[str, str]:
-        """Servers before 0.7.0 keep a login's meta after its end, unless it is overwritten."""
-        return dict.fromkeys(sorted(self._login_meta_names), "")
 
     def _timeouts_and_meta(self, user: str, lifetime: Lifetime,
                            login_meta: Mapping[str, str]) -> list[Arg]:

@@ -4,10 +4,13 @@ resending writes, and makes NEVER_DECODE work with hiredis."""
 import functools
 import importlib
 import importlib.util
+import re
 from types import SimpleNamespace
 from typing import Any
 
 import redis
+
+from ._errors import log
 
 # A plain folder named "valkey" is found as a namespace package, which has no origin.
 _LIBRARIES = {name: importlib.import_module(name) for name in ("redis", "valkey")
@@ -28,6 +31,14 @@ _POOL_FULL = _errors("MaxConnectionsError")
 READS = {"SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED", "USER.GET", "USER.FIND",
          "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN", "SESSION.CHECK",
          "USER.COUNT", "SESSION.READ"}
+
+# redis-py 4.4 to 4.5.4 reuse a connection whose reply is unread, after a call has been cancelled or
+# interrupted. `_wire` keeps the calls of an asyncio client safe from that.
+REUSES_INTERRUPTED_CONNECTIONS = bool(re.match(r"4\.(4\.|5\.[0-4]\b)", redis.__version__))
+if REUSES_INTERRUPTED_CONNECTIONS:
+    log().warning("cloakroom-session: redis %s can give the reply of an interrupted call to the "
+                  "next caller, and so one user's session to another: upgrade it to 4.5.5 or later",
+                  redis.__version__)
 
 
 def library_of(client: object) -> Any:

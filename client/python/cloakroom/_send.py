@@ -4,7 +4,6 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from ._compat.detection import refuses_option
 from ._redis_py import CLIENT_ERRORS, LOST, TRY_AGAIN
 from ._wire import Arg, PAUSE, Plan
 
@@ -62,8 +61,6 @@ def send(*command: Arg, resend: bool = True) -> Plan[Any]:
             give_up_at = None
             command = _for_resending(command)
         except CLIENT_ERRORS as error:
-            if refuses_option(error):
-                raise  # Neither attempt has run, and the caller can leave the option out.
             if give_up_at is None:
                 give_up_at = time.monotonic() + _MOVE_WAIT_S
             if _is_moving(error) and time.monotonic() <= give_up_at:

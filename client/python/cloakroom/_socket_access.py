@@ -36,7 +36,7 @@ class SocketAccess:
         without FOLLOW, because a stream may rotate its token before sending its headers."""
         if command == "ROTATE":
             return self._store.on(command, token, *args, resend=resend)
-        return self._store.without_reuse("FOLLOW", command, token, *args, resend=resend)
+        return self._store.on(command, token, *args, "FOLLOW", resend=resend)
 
     def read(self, token: str, *args: Arg) -> Plan[Stored | None]:
         """Reads the session without extending it. Only a token that has opened the session before
@@ -44,8 +44,7 @@ class SocketAccess:
         option = "FOLLOW" if token == self.token else "NOREUSE"
         self.is_replaced = False
         try:
-            reply = yield from self._store.without_reuse(option, "GET", token, "NOTOUCH", *args,
-                                                         resend=False)
+            reply = yield from self._store.on("GET", token, "NOTOUCH", *args, option, resend=False)
         except Replaced as replaced:
             self.is_replaced = True
             self.awaits_cookie = replaced.seconds_ago < _COOKIE_IN_TRANSIT_S

@@ -1,22 +1,16 @@
 """What all requests of an application share: its settings, how to find a session's user, and the
 commands that address a session by its token."""
 
-import contextlib
-import functools
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 from ._activity import ORDINARY, UNDECIDED, Activity
-from ._clock import Age, monotonic
+from ._clock import monotonic
 from ._codec import Codec, Data, Fields
-from ._compat import fallbacks
-from ._compat.detection import (EXPLAINING, SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7,
-                                ServerFeatures)
 from ._errors import Replaced
 from ._format import PRIVATE
-from ._history import with_reason
-from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES
+from ._redis_py import CLIENT_ERRORS, NO_PERMISSION
 from ._replies import VALID_UNTIL, Stored, joined, named, stored, text
 from ._send import Command, FirstAttemptOnly, send
 from ._tokens import SERVER_TOKENS, TokenForm
@@ -25,7 +19,7 @@ from ._wire import Arg, Plan
 FindUser = str | Callable[[Mapping[str, Any]], object]
 
 RECENT_S = 10  # For how long a request may still arrive with an id that has been replaced.
-_UNKNOWN_TTL_S = 2  # What a session is assumed to have left if the server cannot tell.
+_EXPLAIN_PAUSE_S = 60  # For how long SESSION.EXPLAIN is left out after the account was denied it.
 _SLOT_REUSE_S = 60  # For how long new anonymous sessions go to the slot that the server has chosen.
 
 
@@ -79,7 +73,7 @@ class Store:
     plugin_keys: Sequence[str] = ()  # The keys in which the framework's plugins keep one.
     label: Callable[[Data], str] = _no_label  # Finds the label of the user that the data names.
     has_warned_of_preset: bool = False
-    server: ServerFeatures = field(default_factory=ServerFeatures)
+    _explain_denied_until: float = 0.0
     # An unused token in the slot for new anonymous sessions, and until when that slot applies.
     _anonymous_slot: tuple[str, float] = ("", 0.0)
 
@@ -90,36 +84,26 @@ class Store:
     def read(self, token: str, options: Sequence[Arg], activity: Activity) -> Plan[Stored | None]:
         """Reads a session for a request. Raises Replaced if the token has been replaced."""
         if activity is UNDECIDED:
-            return self.server.run(SINCE_0_7, self._read(token, ("NOEXTEND", "WITHTTL", *options)),
-                                   fallback=self._read_as_due(token, options))
+            return self._read(token, ("NOEXTEND", "WITHTTL", *options))
         return self._read(token, options if activity is ORDINARY else ("NOTOUCH", *options))
 
-    def _read_as_due(self, token: str, options: Sequence[Arg]) -> Plan[Stored | None]:
-        """A server before 0.7.0 does not tell whether an extension is due, so one always is."""
-        found = yield from self._read(token, ("NOTOUCH", *options))
-        return found and found._replace(due_within_s=_UNKNOWN_TTL_S)
-
     def _read(self, token: str, args: Sequence[Arg]) -> Plan[Stored | None]:
-        if self.server.has(SINCE_0_4):
-            try:
-                reply = yield from send("SESSION.GET", token, "JOINED", "NOREUSE", *args,
-                                        "NS", self.namespace, resend=False)
-                return joined(reply, "WITHTTL" in args[:2]) if reply else None
-            except Replaced as replaced:
-                # A late request is no thief. But if the token was replaced long ago, read again
-                # without NOREUSE, so that the server counts the reuse.
-                if replaced.seconds_ago < RECENT_S:
-                    raise
-            except ERROR_REPLIES as error:
-                self.server.record_refusal(SINCE_0_4, error)
+        try:
+            reply = yield from send("SESSION.GET", token, "JOINED", "NOREUSE", *args,
+                                    "NS", self.namespace, resend=False)
+            return joined(reply, "WITHTTL" in args[:2]) if reply else None
+        except Replaced as replaced:
+            # A late request is no thief. But if the token was replaced long ago, read again
+            # without NOREUSE, so that the server counts the reuse.
+            if replaced.seconds_ago < RECENT_S:
+                raise
         reply = yield from self.on("GET", token, *args, resend=False)
         return stored(named(reply)) if reply else None
 
     def peek(self, token: str, *args: Arg) -> Plan[dict[str, Any]]:
         """Reads a session without extending it or counting reuse. The result is empty if there is
         no session. Raises Replaced if the session has another token."""
-        reply = yield from self.without_reuse("NOREUSE", "GET", token, "NOTOUCH", *args,
-                                              resend=False)
+        reply = yield from self.on("GET", token, "NOTOUCH", *args, "NOREUSE", resend=False)
         return named(reply or ())
 
     def create_anonymous(self, *args: Arg) -> Plan[dict[str, Any]]:
@@ -155,52 +139,35 @@ class Store:
         self._anonymous_slot = slot_of, until
         return named(reply or ()) | {"token": token.encode()}
 
-    def without_reuse(self, option: str, command: str, token: str, *args: Arg,
-                      resend: bool = True) -> Plan[Any]:
-        """Sends a command with `option`, which is NOREUSE or FOLLOW."""
-        return self.server.run(SINCE_0_4, self.on(command, token, *args, option, resend=resend),
-                               fallback=self.on(command, token, *args, resend=resend))
-
     def keeping_updates(self, seen_version: int, command: Command, *args: Arg) -> Plan[Any]:
         """Sends a command with SEEN, unless `seen_version` is 0. The server then leaves out the
         keys that `update_all_devices` has changed after that version, and counts no reuse."""
-        if seen_version and self.server.has(SINCE_0_6):
-            try:
-                return (yield from command(*args, "SEEN", seen_version))
-            except ERROR_REPLIES as error:
-                self.server.record_refusal(SINCE_0_6, error)
-        return (yield from command(*args))
+        return command(*args, "SEEN", seen_version) if seen_version else command(*args)
 
-    def rotate_once(self, token: str, rotate: Command, *args: Arg) -> Plan[Any]:
-        """Rotates `token`, or raises NoSession if another request has, even to the same new token.
+    def rotate_once(self, rotate: Command, *args: Arg) -> Plan[Any]:
+        """Rotates a token, or raises NoSession if another request has, even to the same new token.
 
         NOREUSE makes the server refuse a rotation that has already happened. After a lost reply,
         that may be this request's own first attempt. So the resent command omits the option, and
         the server confirms the rotation instead.
         """
-        return self.server.run(
-            SINCE_0_6, rotate(*args, FirstAttemptOnly("NOREUSE")),
-            fallback=fallbacks.rotate_if_found(self.peek(token, "NODATA"), rotate(*args)))
-
-    def with_age(self, login: Command, age: Age) -> Plan[Any]:
-        """Sends a login with the age of its request."""
-        return self.server.run(SINCE_0_5, login("AUTHAGE", age),
-                               fallback=fallbacks.log_in_with_timestamp(login, age))
+        return rotate(*args, FirstAttemptOnly("NOREUSE"))
 
     def revoke(self, user: str, reason: str, *which: Arg, resend: bool = False) -> Plan[int]:
         """Ends sessions of a user, and returns how many."""
-        return with_reason(functools.partial(send, "SESSION.REVOKE", self.namespace, user, *which,
-                                             resend=resend), reason)
+        return int((yield from send("SESSION.REVOKE", self.namespace, user, *which,
+                                    "REASON", reason, resend=resend)))
 
     def explain(self, token: str, detail: str) -> Plan[None]:
         """Tells the history why the store has just logged a user's session out. Ignores every
         error, because that logout is already stored."""
-        with contextlib.suppress(Exception):
-            if self.server.has(EXPLAINING):
-                try:
-                    yield from self.on("EXPLAIN", token, detail, resend=False)
-                except Exception as error:
-                    self.server.record_refusal(EXPLAINING, error)
+        if monotonic() < self._explain_denied_until:
+            return
+        try:
+            yield from self.on("EXPLAIN", token, detail, resend=False)
+        except Exception as error:
+            if isinstance(error, NO_PERMISSION):
+                self._explain_denied_until = monotonic() + _EXPLAIN_PAUSE_S
 
     def user_of(self, data: Mapping[str, Any]) -> str:
         """Returns the user that the data names, or "" if it names none."""

@@ -9,12 +9,10 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from ._codec import Data, Fields
-from ._compat.detection import refuses_command
-from ._compat.workers import revoke_expired
 from ._core import RequestSession
 from ._errors import Error, VersionConflict
 from ._format import EXPIRES, MAX_AGE, PRIVATE, REPLACED, UNDO, undo_with
-from ._redis_py import CLIENT_ERRORS, NO_PERMISSION
+from ._redis_py import NO_PERMISSION
 from ._replies import VALID_UNTIL, Device, named
 from ._send import send
 from ._store import Store, is_profile_of
@@ -89,9 +87,6 @@ class Update:
             for _, stored in sessions.values():
                 store.hide_private(stored)
                 self._check_user(store, store.codec.data(stored))
-        if not self._rules.reads_prolong():
-            yield from revoke_expired(self._sender.namespace, self._user, store.codec,
-                                      self._read_all(devices))
         count = yield from self._update(devices, fields)
         later_devices = yield from self._devices(self._user)
         impersonations = {each.handle for each in devices if each.acting_as}
@@ -224,16 +219,9 @@ class Update:
         try:
             return (yield from send(f"SESSION.{command}", self._sender.namespace, self._user,
                                     *args, resend=False))
-        except CLIENT_ERRORS as error:
-            if isinstance(error, NO_PERMISSION):
-                advice = "Grant the account +session.read +session.update"
-            elif refuses_command(error):
-                # Every Cloakroom version has SESSION.LIST, so this fails only on plain Redis.
-                yield from send("SESSION.LIST", self._sender.namespace, self._user, "COUNT", 1)
-                advice = "Upgrade all nodes to Cloakroom 0.5.0 or later"
-            else:
-                raise
-            raise Error(f"{advice} for update_all_devices: {error}") from error
+        except NO_PERMISSION as error:
+            raise Error("Grant the account +session.read +session.update for update_all_devices: "
+                        f"{error}") from error
 
 
 def _user_change(key: str) -> ValueError:

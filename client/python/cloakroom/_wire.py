@@ -19,11 +19,10 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast
 from . import _direct
 from ._clock import Age
 from ._context import recording_revocation
-from ._errors import BY_CODE, reword
+from ._errors import BY_CODE, reword, with_remedy
 from ._own_clients import client_for_loop
-from ._redis_py import (ERROR_REPLIES, Resent, fix_asyncio_hiredis, is_pool_full, library_of,
-                        without_retries)
-from ._versions import REUSES_INTERRUPTED_CONNECTIONS
+from ._redis_py import (ERROR_REPLIES, REUSES_INTERRUPTED_CONNECTIONS, Resent, fix_asyncio_hiredis,
+                        is_pool_full, library_of, without_retries)
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -136,7 +135,7 @@ class Sender:
             raise library_of(self.client).ConnectionError(str(error)) from None
         code = str(error).partition(" ")[0]
         if isinstance(error, ERROR_REPLIES) and code in BY_CODE:
-            raise BY_CODE[code](str(error)) from None
+            raise BY_CODE[code](with_remedy(str(error))) from None
         reword(error, (arg for arg in command[1:] if arg != self.namespace))
         raise error
 

@@ -315,7 +315,8 @@ class Flask(KeyCases, unittest.TestCase):
     Site = sites.FlaskSite
 
     def test_remember_cookie_cannot_log_in_on_the_wrong_device(self):
-        for options in ({"remember_cookie": True}, {"switched_at": datetime.now(timezone.utc)}):
+        take_over = {"since": datetime.now(timezone.utc)}
+        for options in ({"remember_cookie": True}, {"take_over": take_over}):
             thief = self.start(**options).bind().copy()
             with self.site.app.app_context():
                 thief.cookies["remember_token"] = flask_login.encode_cookie(USER)

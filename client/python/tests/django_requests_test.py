@@ -243,7 +243,6 @@ class Lifetimes(DjangoCase):
 
     @override_settings(SESSION_SAVE_EVERY_REQUEST=True)
     def test_save_every_request_leaves_the_idle_timeout_to_the_server(self):
-        """Version 0.2.0 sends only a read when it is asked to save an unchanged session."""
         self.log_in()
         commands = []
         with later(15 * 86400), self.tap.calling(commands.append):
@@ -275,7 +274,7 @@ class Lifetimes(DjangoCase):
 class SwitchFromTheDatabase(DjangoCase):
     def old_key(self, engine, keep=False):
         self.policy("tombstone", 0)
-        self.configure(SWITCHED_AT=timezone.now() - timedelta(1), KEEP_OLD=keep)
+        self.configure(TAKE_OVER={"since": timezone.now() - timedelta(1), "keep": keep})
         old = engine.SessionStore()
         old.update({auth.SESSION_KEY: "1", "cart": 3})
         old.save()

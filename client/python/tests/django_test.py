@@ -196,7 +196,7 @@ class DjangoTest(DjangoCase):
         old["odd"] = {"no", "JSON"}
         old.save()
         del old["odd"]
-        self.configure(CLIENT=None, SWITCHED_AT=timezone.now())
+        self.configure(CLIENT=None, TAKE_OVER={"since": timezone.now()})
         with self.assertLogs("cloakroom"):
             self.assertEqual(stored(old.session_key), dict(old.items()))
         self.assertFalse(old.exists(old.session_key))
@@ -204,9 +204,10 @@ class DjangoTest(DjangoCase):
                                delta=timedelta(seconds=3))
 
     def test_invalid_settings_are_named_in_the_error(self):
-        for option in ("NAMESPAEC", "SWITCHED_AT"):
-            self.configure(**{option: "x"})
-            with self.assertRaisesRegex(ImproperlyConfigured, option):
+        for option, message in (("NAMESPAEC", "NAMESPAEC"), ("SWITCHED_AT", '"since" of TAKE_OVER'),
+                                ("KEEP_OLD", '"keep" of TAKE_OVER'), ("keep_old", "of TAKE_OVER")):
+            self.configure(**{option: None})
+            with self.subTest(option), self.assertRaisesRegex(ImproperlyConfigured, message):
                 SessionStore()
 
     async def test_async_device_methods_list_and_end_sessions(self):

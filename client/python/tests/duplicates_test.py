@@ -251,10 +251,12 @@ class DjangoTest(DjangoCase):
         return getattr(response.cookies.get("sessionid"), "value", None)
 
     def test_duplicate_can_finish_between_the_two_steps_of_the_first_login(self):
+        """A login has two steps if the view or a subclass replaces the key itself."""
         def first(request):
             def second(duplicate):
                 duplicate.session.get("cart")
                 request.session.cycle_key()
+                duplicate.session.cycle_key()
                 auth.login(duplicate, ANA)
 
             request.session.get("cart")

@@ -241,7 +241,7 @@ class RememberMe(FlaskCase):
 
     def switch(self):
         self.client.flushall()
-        self.configure(switched_at=datetime.now(timezone.utc) - timedelta(1))
+        self.configure(take_over={"since": datetime.now(timezone.utc) - timedelta(1)})
         self.cookies = {"remember_token": self.visit(lambda: flask_login.encode_cookie("ana"))}
         return dict(self.cookies)
 
@@ -274,7 +274,7 @@ class RememberMe(FlaskCase):
             self.cookies = old
             self.assertIsNone(self.visit(who))
 
-    def test_take_over_respects_and_keeps_the_markers_of_older_workers(self):
+    def test_take_over_respects_and_keeps_markers_in_plain_keys(self):
         old = self.switch()
         name = f"{self.room.namespace} {old['remember_token']}".encode()
         self.client.sadd(f"cloakroom.moved.{hashlib.sha256(name).hexdigest()}", "an ended handle")

@@ -164,13 +164,18 @@ class FlaskTest(FlaskCase):
             self.assertRaises(redis.ResponseError, self.visit, who)
         self.assertEqual(self.visit(who), "ana")
 
+    def test_removed_and_unknown_options_are_refused(self):
+        for name, message in (("switched_at", '"since" of take_over'), ("namspace", "no option"),
+                              ("keep_old", '"keep" of take_over')):
+            self.assertRaisesRegex(TypeError, message, self.configure, **{name: None})
+
     def test_migration_follows_the_settings_of_flask_session(self):
         plain = self.enterContext(redis.Redis("127.0.0.1", self.port))
         self.app.config.update(SESSION_TYPE="redis", SESSION_REDIS=plain,
                                SESSION_KEY_PREFIX="old:", SESSION_USE_SIGNER=True)
         flask_session.Session(self.app)
         self.visit(lambda: flask_login.login_user(User("ana")))
-        self.configure(switched_at=datetime.now(timezone.utc))
+        self.configure(take_over={"since": datetime.now(timezone.utc)})
         signed = self.cookies["session"]
         self.cookies["session"] = signed.split(".")[0] + ".forged"
         self.assertIsNone(self.visit(who))

@@ -84,11 +84,11 @@ class CoreTest(ClockCase, unittest.IsolatedAsyncioTestCase):
         await opened.reauth()
         self.assertEqual(self.labels(7), ["a" + "ä" * 99])
 
-    def test_server_that_cannot_explain_is_asked_once(self):
+    def test_account_that_may_not_explain_is_asked_once(self):
         def refuse(name):
             if name == b"SESSION.EXPLAIN":
                 refused.append(name)
-                return b"-ERR unknown command 'SESSION.EXPLAIN'\r\n"
+                return b"-NOPERM no permissions to run 'session.explain'\r\n"
 
         refused = []
         opened = Sessions(self.client, self.room.namespace).open(None)

@@ -184,7 +184,7 @@ class FlaskTest(ClockCase, FlaskCase):
             self.assertEqual((self.visit(who), self.acting_as("sam"), self.acting_as("ana")),
                              ("ana", ["ana"], []))
 
-    def test_way_back_from_an_impersonation_of_an_older_worker_ends_with_his_revocation(self):
+    def test_way_back_from_an_impersonation_in_her_own_login_ends_with_his_revocation(self):
         for is_revoked in (False, True):
             self.configure()
             self.log_in()

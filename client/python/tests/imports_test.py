@@ -33,24 +33,14 @@ class Imports(unittest.TestCase):
         order = list(graphlib.TopologicalSorter(graph).static_order())
         self.assertLess(order.index("cloakroom._wire"), order.index("cloakroom.django"))
 
-    def test_library_that_cannot_work_is_named(self) -> None:
-        for library, version, module, oldest in (
-                ("redis", "3.5.3", "cloakroom", "4.3"),
-                ("Flask", "1.1.4", "cloakroom.flask", "2.0"),
-                ("Django", "3.1.14", "cloakroom.django", "3.2")):
-            code = (f"import sys, types; sys.modules[{library.lower()!r}] = types.SimpleNamespace("
-                    f"__version__={version!r}); import {module}")
-            done = subprocess.run([sys.executable, "-B", "-c", code], cwd=ROOT, text=True,
-                                  stderr=subprocess.PIPE)
-            self.assertIn(f"needs {library} {oldest} or later, but {version} is", done.stderr)
-
-    def test_old_library_that_works_gets_one_warning(self) -> None:
+    def test_library_with_a_known_risk_gets_one_warning(self) -> None:
         for library, version, warning in (
-                ("redis", "4.2.0", "redis 4.2.0 is older than the supported 4.3"),
+                ("redis", "4.2.0", ""),
                 ("redis", "4.4.0", "redis 4.4.0 can give the reply of an interrupted call"),
                 ("redis", "4.5.4", "redis 4.5.4 can give the reply of an interrupted call"),
                 ("redis", "4.5.5", ""),
-                ("channels", "2.4.0", "Channels 2.4.0 is older than the supported 3.0")):
+                ("flask_login", "0.4.1", "Flask-Login 0.4.1"),
+                ("flask_login", "0.5.0", "")):
             code = (f"import {library}, django.conf; {library}.__version__ = {version!r}\n"
                     "django.conf.settings.configure(); import cloakroom.django, cloakroom.flask")
             done = subprocess.run([sys.executable, "-B", "-c", code], cwd=ROOT, text=True,

@@ -14,6 +14,7 @@ from cloakroom import AsyncCloakroom, AsyncSessions, Cloakroom
 from cloakroom.core import Cookie
 
 TOKEN = "secret" * 6
+TOO_OLD = "This needs Cloakroom 0.7.0 or later on all nodes"
 
 
 class ErrorsTest(unittest.IsolatedAsyncioTestCase):
@@ -50,13 +51,28 @@ class ErrorsTest(unittest.IsolatedAsyncioTestCase):
                      lambda: AsyncSessions(room.client, "shop").cloakroom.update_all_devices(1)):
             self.assertIn("is not a Cloakroom server", await self.failure(call))
 
-    async def test_error_does_not_mistake_an_older_cloakroom_for_redis(self):
+    async def test_missing_command_names_the_version_that_is_needed(self):
         server = self.enterContext(servers.cloakroom("--rename-command", "USER.COUNT", "other"))
         room = Cloakroom(self.enterContext(redis.Redis("127.0.0.1", server.port)), "shop")
-        self.assertIn("unknown command", await self.failure(room.count_users))
+        self.assertEqual(await self.failure(room.count_users),
+                         f"unknown command 'USER.COUNT'. {TOO_OLD}")
+        self.assertNotIn(TOO_OLD, await self.failure(lambda: room.send("MISSPELLED")))
 
     def test_cookie_repr_has_no_token(self):
         self.assertNotIn(TOKEN, repr(Cookie(TOKEN, 60)))
+
+
+class RefusalTest(clients.StoreCase, unittest.TestCase):
+    def test_refused_option_fails_the_call_and_is_not_left_out(self):
+        room = Cloakroom(self.client, self.id())
+        room.login("ana")
+        for reply in (b"ERR unknown option 'REASON', must be one of: ALL",
+                      b"PARTIAL Some have answered, but shard 1 replied: ERR unknown option 'X'",
+                      b"ERR REASON needs version 0.7.0 on all nodes: upgrade a:1"):
+            refusals = [b"-%s\r\n" % reply]
+            with self.tap.calling(lambda _: refusals.pop() if refusals else None):
+                self.assertRaisesRegex(Exception, f"{TOO_OLD}$", room.end_all_devices, "ana")
+        self.assertEqual(room.end_all_devices("ana"), 1)
 
 
 class NamespaceCheckTest(unittest.TestCase):

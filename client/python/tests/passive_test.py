@@ -72,13 +72,6 @@ class DjangoTest(ClockCase, DjangoCase):
     def test_passive_view_is_not_saved_with_every_request(self):
         self.check_polls_and_pages()
 
-    def test_older_server_refuses_only_one_command(self):
-        self.enterContext(mock.patch.object(self.tap, "unknown_option", b"WITHTTL"))
-        self.check_polls_and_pages()
-        with self.commands() as sent:
-            self.browser.get("/time_left")
-        self.assertEqual(len(sent), 2)
-
     def test_method_of_a_class_is_passive_by_itself(self):
         class Unread(View):
             def post(self, _):

@@ -6,7 +6,6 @@ import contextvars
 import unittest
 from datetime import timedelta
 
-import redis
 from clients import StoreCase, begun_earlier, in_another_request
 from django.conf import settings
 from django.contrib import auth
@@ -54,12 +53,6 @@ class Core(StoreCase, unittest.TestCase):
         self.room.end_all_devices("bob")
         Cloakroom(self.client, "other").end_all_devices("ana")
         self.assertRaises(Revoked, session.login, "ana")
-
-    def test_login_on_an_older_server_fails_if_the_time_command_does(self):
-        session, self.tap.unknown_option = self.open(), b"AUTHAGE"
-        self.addCleanup(setattr, self.tap, "unknown_option", b"")
-        with self.tap.calling(lambda name: b"-BUSY a script runs\r\n" if name == b"TIME" else None):
-            self.assertRaises(redis.ResponseError, session.login, "ana")
 
     def test_begin_login_exempts_only_from_earlier_revocations(self):
         session = self.open()

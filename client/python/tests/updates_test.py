@@ -165,7 +165,7 @@ class DjangoTest(DjangoCase):
         expired, live = (saved(_auth_user_id="1", _session_expiry=age).session_key
                          for age in (1000, 3000))
         with later(2000):
-            self.assertEqual([demote(cloakroom(), 1) for _ in range(2)], [1, 1])
+            self.assertEqual([demote(cloakroom(), 1) for _ in range(2)], [2, 2])
             self.assertEqual((stored(expired), rights(stored(live))), ({}, GUEST))
         with later(3001):
             self.assertEqual(stored(live), {})
@@ -174,22 +174,22 @@ class DjangoTest(DjangoCase):
         for age in (1000, 3000) * 3:
             saved(_auth_user_id="1", _session_expiry=age)
         commands = []
-        with later(2000), self.tap.calling(commands.append):
-            self.assertEqual(demote(cloakroom(), 1), 3)
-        self.assertEqual([*map(commands.count, (b"SESSION.REVOKE", b"SESSION.UPDATE"))], [1, 1])
+        with self.tap.calling(commands.append):
+            self.assertEqual(demote(cloakroom(), 1), 6)
+        self.assertEqual(commands.count(b"SESSION.UPDATE"), 1)
 
     def test_session_update_command_does_not_revive_an_expired_session(self):
         room = cloakroom()
-        for preset, is_from_0_4_0 in (("none", False), ("none", True), ("aal3", False)):
+        for preset, has_int_version in (("none", False), ("none", True), ("aal3", False)):
             self.policy("preset", preset)
             key = saved(_auth_user_id="1", _session_expiry=900).session_key
-            if is_from_0_4_0:
+            if has_int_version:
                 room.send("SESSION.SET", key, "IDLE", 900,
                           "FIELDS", 1, "_valid_until", f"[{time.time() + 900},2]")
             room.send("SESSION.UPDATE", room.namespace, 1, "ALL", "META", 1, "note", "x")
             self.assertTrue(stored(key))
             with later(901):
-                self.assertEqual(stored(key), {}, (preset, is_from_0_4_0))
+                self.assertEqual(stored(key), {}, (preset, has_int_version))
 
     def test_update_all_devices_keeps_an_expiry_that_other_writes_extended(self):
         def save_as_0_2_0():

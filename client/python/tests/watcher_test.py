@@ -109,13 +109,6 @@ class WatcherTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         with self.assertRaises(NoSession):
             await self.connect(app)
 
-    async def test_socket_options_are_not_sent_to_an_older_server(self):
-        refusals = [b"-ERR unknown option 'NOREUSE', must be one of: NS\r\n"]
-        with self.tap.calling(lambda _: refusals.pop() if refusals else None):
-            session = self.sessions.open(self.token, can_set_cookie=False)
-        self.assertEqual((session.increment("n"), session.end_other_devices()), (1, 0))
-        self.assertNotIn(b"FOLLOW", self.tap.last[b"SESSION.INCR"])
-
     async def test_socket_passes_no_messages_after_it_is_closed(self):
         closed = asyncio.Event()
 

@@ -31,7 +31,7 @@ if os.environ.get("STORE_LABEL"):
     OPTIONS["LABEL"] = lambda user: f"{user.pk}@Example.org"
 if MODE in ("keep", "move"):
     switched_at = datetime.fromtimestamp(int(os.environ["SWITCHED_AT"]) / 1000, timezone.utc)
-    OPTIONS |= {"SWITCHED_AT": switched_at, "KEEP_OLD": MODE == "keep"}
+    OPTIONS |= {"TAKE_OVER": {"since": switched_at, "keep": MODE == "keep"}}
 
 settings.configure(
     SECRET_KEY="of the tests", ALLOWED_HOSTS=["127.0.0.1"], ROOT_URLCONF=__name__, USE_TZ=True,

@@ -25,11 +25,11 @@ if MODE in ("plain", "usual"):
     app.config.update(SESSION_TYPE="redis", SESSION_REDIS=client, SESSION_PERMANENT=MODE == "plain")
     Session(app)
 else:
-    switched_at = None if MODE == "cloakroom" else datetime.fromtimestamp(
-        int(os.environ["SWITCHED_AT"]) / 1000, timezone.utc)
+    since = datetime.fromtimestamp(int(os.getenv("SWITCHED_AT", 0)) / 1000, timezone.utc)
+    take_over = None if MODE == "cloakroom" else {"since": since, "keep": MODE == "keep"}
     bearer = bool(os.environ.get("STORE_BEARER"))
     app.session_interface = CloakroomInterface(
-        client, os.environ["STORE_NAMESPACE"], switched_at=switched_at, keep_old=MODE == "keep",
+        client, os.environ["STORE_NAMESPACE"], take_over=take_over,
         bearer=bearer, bind_to_device=bearer and {"report_only": True}, impersonator="impersonator",
         passive=lambda request: "passive" in request.args or request.path == "/ends",
         label=(lambda user: f"{user.get_id()}@Example.org") if os.getenv("STORE_LABEL") else None)

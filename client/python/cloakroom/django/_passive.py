@@ -13,7 +13,6 @@ from django.urls import get_resolver
 
 from .. import _activity
 from .._activity import ORDINARY, PASSIVE, UNDECIDED, Activity, activity_of
-from .._compat.detection import SINCE_0_7
 from ._old import storable
 from ._session import SessionStore
 from ._settings import option
@@ -59,7 +58,7 @@ def begin(session: SessionStore, request: Any, may_skip_save: bool) -> None:
         core.activity = PASSIVE
     elif isinstance(core.context, RequestState):
         _import_views()
-        core.context.awaits_save = may_skip_save and core.store.server.has(SINCE_0_7)
+        core.context.awaits_save = may_skip_save
         if core.context.awaits_save or _activity.has_passive_views:
             core.activity = UNDECIDED
 

@@ -18,7 +18,6 @@ from .._binding import GUEST, DeviceCheck
 from .._calls import Cloakroom
 from .._checker import Audit
 from .._codec import Data
-from .._compat import pickles
 from .._context import Context, shared
 from .._core import RequestSession
 from .._devices import Devices, device_meta
@@ -40,8 +39,6 @@ from ._settings import configured, device_settings, option
 from ._visit import RequestState
 
 _WHY_FLUSHED = {LOGIN: REPLACED_BY_LOGIN, GET_USER: PASSWORD_CHANGED}
-
-pickles.register_old_names(RequestState)
 
 
 def _async(method: Callable[Concatenate[Any, P], T]
@@ -78,10 +75,6 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
         # Set by a login or `create`: the data to go back to if a server error follows.
         self._data_after_undo: Data | None = None
         register_session(self)
-
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        self.__dict__.update(state)
-        pickles.upgrade(self)
 
     @functools.cached_property
     def serializer(self) -> Any:

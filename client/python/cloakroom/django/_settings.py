@@ -27,7 +27,7 @@ from .._devices import Devices
 from .._errors import log
 from .._history import checked_label
 from .._impersonation import checked_key
-from .._migration import TakeOver, take_over_options
+from .._migration import TakeOver, check_not_removed, take_over_options
 from .._store import Store
 from .._tokens import TokenForm
 from .._updates import Rules
@@ -38,7 +38,7 @@ _DEFAULTS: dict[str, Any] = {
     "CLIENT": None, "NAMESPACE": "django", "USER": auth.SESSION_KEY, "META": None,
     "BIND_TO_DEVICE": False, "RECORD_ADDRESSES": False, "BEARER": False,
     "IMPERSONATOR": None, "PASSIVE": None, "LABEL": None,
-    "TAKE_OVER": None, "SWITCHED_AT": None, "KEEP_OLD": False,
+    "TAKE_OVER": None,
 }
 _HIJACK_KEY = "hijack_history"
 _RESERVED = auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY, EXPIRY
@@ -93,14 +93,22 @@ def _check_namespace(**_: Any) -> list[Any]:
              'sessions with "django".')]
 
 
+def _check_names() -> None:
+    unknown = sorted(getattr(settings, "CLOAKROOM", {}).keys() - _DEFAULTS.keys())
+    try:
+        for name in unknown:
+            check_not_removed(name, "TAKE_OVER")
+    except TypeError as error:
+        raise ImproperlyConfigured(f"In CLOAKROOM, {error}") from None
+    if unknown:
+        raise ImproperlyConfigured(f"CLOAKROOM has no option {unknown[0]}: {list(_DEFAULTS)}")
+
+
 def _take_over() -> TakeOver | None:
     try:
-        since, keep = take_over_options(option("TAKE_OVER"), option("SWITCHED_AT"),
-                                        option("KEEP_OLD"))
+        since, keep = take_over_options(option("TAKE_OVER"))
     except ValueError as error:
         raise ImproperlyConfigured(f"In CLOAKROOM, {error}") from None
-    if not isinstance(since, datetime | None):
-        raise ImproperlyConfigured(f"SWITCHED_AT of CLOAKROOM must be a datetime, not {since!r}")
     return TakeOver(OldEngines(cloakroom), since, keep) if since else None
 
 
@@ -131,8 +139,7 @@ def _store(codec: Codec) -> Store:
 
 @functools.cache
 def configured() -> tuple[Cloakroom, Store, TakeOver | None]:
-    if unknown := getattr(settings, "CLOAKROOM", {}).keys() - _DEFAULTS.keys():
-        raise ImproperlyConfigured(f"CLOAKROOM has no option {min(unknown)}: {list(_DEFAULTS)}")
+    _check_names()
     take_over = _take_over()
     store = _store(_codec())
     # Log the warnings here, since `manage.py check` shows them only if the app is installed.
@@ -172,4 +179,5 @@ def _reconfigure(setting: str, **_: Any) -> None:
 checks.register(_check_namespace)
 setting_changed.connect(_reconfigure)
 if settings.configured:  # Validate the settings at startup, when the middleware imports the engine.
+    _check_names()
     device_settings()

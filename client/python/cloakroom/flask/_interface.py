@@ -3,7 +3,7 @@
 import functools
 from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta, timezone
-from typing import Any
+from typing import Any, NoReturn
 
 import flask
 from flask import Flask, Request, Response, after_this_request, has_request_context
@@ -14,7 +14,6 @@ from .._activity import ORDINARY, PASSIVE, UNDECIDED, Activity, checked_predicat
 from .._bearer import checked, with_token
 from .._binding import GUEST, DeviceCheck, DeviceOptions, device_options
 from .._calls import Cloakroom
-from .._compat.detection import SINCE_0_7
 from .._cookies import made_private, needs_secure
 from .._core import RequestSession
 from .._devices import device_meta
@@ -22,7 +21,7 @@ from .._errors import NoSession, RefreshPending, warn_of_dropped_save
 from .._format import EXPIRES
 from .._history import Label, checked_label
 from .._impersonation import checked_key
-from .._migration import TakeOver, take_over_options
+from .._migration import TakeOver, check_not_removed, take_over_options
 from .._presented import PresentedTokens
 from .._socket_access import SocketAccess
 from .._state import SUPERSEDED, UNKNOWN
@@ -45,7 +44,7 @@ _SAVE_METHODS = "save_session", "should_set_cookie", "should_set_storage"
 
 def _reads_prolong() -> bool:
     """Whether reading a session extends it. Returns False without an app context, so that
-    `update_all_devices` checks each session's expiry."""
+    `set_session` deletes any stored expiry time."""
     return flask.has_app_context() and flask.current_app.config["SESSION_REFRESH_EACH_REQUEST"]
 
 
@@ -82,8 +81,7 @@ class CloakroomInterface(SessionInterface):
     label             what operators see beside a user's id: an attribute or a function of
                       Flask-Login's user, or else a key or a function of the session
     take_over         migrates the sessions of Flask-Session: `since` is the time of the switch, and
-                      `keep` leaves their keys to old workers. `switched_at` and `keep_old` are
-                      their older names
+                      `keep` leaves their keys to old workers
     """
 
     def __init__(self, client: Client, namespace: str = "flask", *, user: FindUser = "_user_id",
@@ -92,20 +90,24 @@ class CloakroomInterface(SessionInterface):
                  skip: Callable[[Request], object] | None = None,
                  bind_to_device: bool | Mapping[str, Any] = False, record_addresses: bool = False,
                  bearer: bool = False, take_over: Mapping[str, Any] | None = None,
-                 switched_at: datetime | None = None, keep_old: bool = False,
                  impersonator: str | None = None,
                  passive: Callable[[Request], object] | None = None,
-                 label: Label | None = None) -> None:
+                 label: Label | None = None, **unknown: NoReturn) -> None:
+        for name in unknown:
+            check_not_removed(name, "take_over")
+        if unknown:
+            raise TypeError(f"CloakroomInterface has no option {min(unknown)}")
         self.cloakroom = Cloakroom(client, namespace)
         self._meta = meta or (lambda request: device_meta(request.environ))
         self._remember_cookie = remember_cookie
         self._skip = skip
         self._passive = checked_predicate(passive)
+        # Whether only the save can tell that a request is ordinary.
         self._may_skip_save = any(getattr(type(self), name) is not getattr(CloakroomInterface, name)
                                   for name in _SAVE_METHODS)
         self._accepts_bearer = checked(bearer)
         self._id_headers = ["Cookie", "Authorization"] if bearer else ["Cookie"]
-        self._switched_at, self._keep_old = take_over_options(take_over, switched_at, keep_old)
+        self._switched_at, self._keep_old = take_over_options(take_over)
         self._store = Store(namespace, user, codec(serializer), _secret_key, [EXPIRES],
                             impersonator=checked_key(impersonator, [user, *_RESERVED]),
                             label=functools.partial(label_in, checked_label(label)))
@@ -128,7 +130,7 @@ class CloakroomInterface(SessionInterface):
         session = self._read_session(app, request, core, request.cookies.get(name))
         session._device = device
         if core.activity is UNDECIDED:
-            await_view(request, core, self.cloakroom, self._awaits_save())
+            await_view(request, core, self.cloakroom, self._may_skip_save)
         if core.socket_access:
             setattr(request, SOCKET_SESSION, session)
         if hasattr(app, "login_manager") and has_request_context():
@@ -154,11 +156,7 @@ class CloakroomInterface(SessionInterface):
     def _activity(self, request: Request) -> Activity:
         if self._passive and self._passive(request):
             return PASSIVE
-        return UNDECIDED if _activity.has_passive_views or self._awaits_save() else ORDINARY
-
-    def _awaits_save(self) -> bool:
-        """Whether only the save can tell that a request is ordinary."""
-        return self._may_skip_save and self._store.server.has(SINCE_0_7)
+        return UNDECIDED if _activity.has_passive_views or self._may_skip_save else ORDINARY
 
     def _read_session(self, app: Flask, request: Request, core: RequestSession,
                       cookie: str | None) -> CloakroomSession:

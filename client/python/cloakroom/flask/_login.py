@@ -5,6 +5,7 @@ import contextlib
 import functools
 import hashlib
 import hmac
+import re
 from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta
 from typing import Any
@@ -15,7 +16,7 @@ from itsdangerous import want_bytes
 from .. import _markers
 from .._activity import PASSIVE
 from .._codec import Data
-from .._errors import Blocked, Revoked, SessionLimit
+from .._errors import Blocked, Revoked, SessionLimit, log
 from .._history import Label, label_of
 from .._state import ENDED
 from ._session import REMEMBER, CloakroomSession, seconds
@@ -362,3 +363,16 @@ with contextlib.suppress(ImportError, RuntimeError, AttributeError):
     _connect(flask_login.user_accessed, RememberMe.log_in_with_old_cookie)
     _flask_login_load = flask_login.LoginManager._load_user_from_remember_cookie
     flask_login.LoginManager._load_user_from_remember_cookie = _load_remembered_user
+
+
+def warn_of_unsafe_flask_login() -> None:
+    try:
+        import flask_login
+    except ImportError:
+        return
+    # Recent releases compute `__version__` with a deprecation warning, which `vars` avoids.
+    version = str(vars(flask_login).get("__version__"))
+    if re.match(r"0\.[0-4]\.", version):
+        log().warning('cloakroom-session: Flask-Login %s has a "remember me" cookie that logs a '
+                      'device in again after "log out everywhere": upgrade it to 0.5 or later',
+                      version)

@@ -47,7 +47,7 @@ def start() -> tuple["subprocess.Popen[str]", str]:
             if ready := re.search(r"Ready to accept connections on port (\d+)", line):
                 return process, f"redis://127.0.0.1:{ready[1]}"
             output += line
-        raise RuntimeError(f"{program} did not start in test mode, which needs Cloakroom 0.5.0 "
+        raise RuntimeError(f"{program} did not start in test mode "
                            f"(exit status {process.wait()}):\n{output}")
     finally:
         process.stdout.close()

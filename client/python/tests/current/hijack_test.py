@@ -72,7 +72,7 @@ class HijackTest(ClockCase, DjangoCase):
         asyncio.run(auth.alogin(request_with(session), SAM))
         self.assertEqual((self.acting_as(SAM.pk), self.details(SAM.pk)), ([None], []))
 
-    def test_way_back_from_an_impersonation_of_an_older_worker_ends_with_his_revocation(self):
+    def test_way_back_from_an_impersonation_in_her_own_login_ends_with_his_revocation(self):
         for is_revoked in (False, True):
             self.browser.force_login(ANA)
             self.visit(lambda request: request.session.update({"hijack_history": [str(SAM.pk)]}))
