@@ -9,7 +9,7 @@ server_packages=(g++ cmake ninja-build pkg-config mold ccache "${libraries[@]}")
 # What compiling the tests and the benchmarks needs besides.
 check_packages=(libgtest-dev libgmock-dev libbenchmark-dev)
 test_packages=(redis-server redis-tools python3 curl git iproute2 openssl sqlite3 restic haproxy
-  faketime python3-redis python3-jwt)
+  faketime python3-redis python3-jwt python3-wsproto)
 user_packages=(php-cli php-redis python3-redis python3-django-redis prometheus
   prometheus-redis-exporter ruby-sidekiq python3-kombu python3-channels-redis mediawiki
   apache2 php-sqlite3 php-symfony-redis-messenger)

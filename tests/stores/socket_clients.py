@@ -1,14 +1,18 @@
 """A browser's WebSocket, and the protocols that the applications speak over it."""
 
-import base64
 import contextlib
 import json
 import socket
+import sys
 import typing
 
 from apps import PATIENCE, Browser, Unexpected
 
-TEXT, CLOSE, PING, PONG = 1, 8, 9, 10
+sys.path.append("/usr/lib/python3/dist-packages")  # python3-wsproto, if this is not Debian's Python
+
+import wsproto  # noqa: E402
+from wsproto import events  # noqa: E402
+
 CLOSE_CODES = {"ended": 4401, "reauth": 4409, "unavailable": 4503}
 
 
@@ -18,7 +22,7 @@ class Closed(AssertionError):
 
 class WebSocket(contextlib.ExitStack):
     path = "/socket"
-    refusal = b""  # the status of a handshake after which the protocol's client tries again
+    refusal = 0  # the status of a handshake after which the protocol's client tries again
 
     def __init__(self, browser: Browser) -> None:
         super().__init__()
@@ -32,41 +36,46 @@ class WebSocket(contextlib.ExitStack):
     def open(self, browser: Browser) -> None:
         self.socket = self.enter_context(
             socket.create_connection(("127.0.0.1", self.app.port), PATIENCE))
-        self.stream = self.enter_context(self.socket.makefile("rb"))
+        self.protocol = wsproto.WSConnection(wsproto.ConnectionType.CLIENT)
         host = f"127.0.0.1:{self.app.port}"
-        self.socket.sendall(
-            f"GET {self.path} HTTP/1.1\r\nHost: {host}\r\nOrigin: http://{host}\r\n"
-            f"Cookie: {browser.cookie}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
-            f"Sec-WebSocket-Key: {base64.b64encode(bytes(16)).decode()}\r\n"
-            "Sec-WebSocket-Version: 13\r\n\r\n".encode())
-        status = self.stream.readline()
-        if self.refusal and self.refusal in status:
-            raise Closed("reauth")
-        if b" 101" not in status:
-            raise Unexpected(f"{status!r}\n{self.app.log()[-3000:]}")
-        while self.stream.readline().strip():
-            pass
-        self.user = self.receive()["user"]
+        self.write(events.Request(host, self.path, extra_headers=[
+            (b"Origin", f"http://{host}".encode()), (b"Cookie", browser.cookie.encode())]))
+        match self.read():
+            case events.AcceptConnection():
+                self.user = self.receive()["user"]
+            case events.RejectConnection(status_code=self.refusal):
+                raise Closed("reauth")
+            case answer:
+                raise Unexpected(f"{answer}\n{self.app.log()[-3000:]}")
 
-    def write_frame(self, payload: bytes, opcode: int = TEXT) -> None:
-        assert len(payload) < 126
-        self.socket.sendall(bytes([0x80 | opcode, 0x80 | len(payload), 0, 0, 0, 0]) + payload)
+    def write(self, event: events.Event) -> None:
+        self.socket.sendall(self.protocol.send(event))
+
+    def read(self) -> events.Event | None:
+        """Returns the next event, or None at the end of the stream."""
+        while (event := next(self.protocol.events(), None)) is None:
+            if not (data := self.socket.recv(65536)):
+                break
+            self.protocol.receive_data(data)
+        return event
 
     def read_text(self) -> str:
-        while head := self.stream.read(2):
-            opcode, size = head[0] & 15, head[1]
-            payload = self.stream.read(int.from_bytes(self.stream.read(2)) if size == 126 else size)
-            if opcode == TEXT:
-                return payload.decode()
-            if opcode == PING:
-                self.write_frame(payload, PONG)
-            if opcode == CLOSE:
-                code, reason = int.from_bytes(payload[:2]), payload[2:].decode()
-                raise Closed(reason if CLOSE_CODES.get(reason) == code else f"{code} {reason}")
+        text = ""
+        while event := self.read():
+            match event:
+                case events.TextMessage(data=part, message_finished=is_finished):
+                    text += part
+                    if is_finished:
+                        return text
+                case events.Ping():
+                    self.write(event.response())
+                case events.CloseConnection(code=code, reason=reason):
+                    is_known = CLOSE_CODES.get(reason or "") == code
+                    raise Closed(reason if is_known else f"{code} {reason}")
         raise Closed("no close frame")
 
     def send(self, word: str) -> None:
-        self.write_frame(word.encode())
+        self.write(events.TextMessage(word))
 
     def receive(self) -> typing.Any:
         return json.loads(self.read_text())
@@ -86,7 +95,7 @@ class WebSocket(contextlib.ExitStack):
 
 class SocketIo(WebSocket):
     path = "/socket.io/?EIO=4&transport=websocket"
-    refusal = b" 400"
+    refusal = 400
 
     def send(self, word: str) -> None:
         super().send("42" + json.dumps(["message", word]))
