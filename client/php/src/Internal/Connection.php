@@ -19,6 +19,8 @@ use Cloakroom\StoreException;
 final class Connection
 {
     private const TOKEN_BYTES_MIN = 22;
+    /** Unlike Cloakroom, Redis quotes the arguments of an unknown session command, if it mentions them at all. */
+    private const FROM_REDIS = "/^ERR unknown command .SESSION\.\w+['`](?!, with args beginning with:(?! ['`]))/i";
     /** The errors of a server, or of a cluster with a node, that lacks a command or option of version 0.7.0. */
     private const UNSUPPORTED = "/ERR unknown (command|option)|arguments for 'session\.|0\.[2-7]\.0 on all nodes/i";
 
@@ -137,8 +139,7 @@ final class Connection
     }
 
     /**
-     * Removes session ids from an error, and says so if the server is the wrong one. Unlike Cloakroom, Redis quotes the
-     * arguments of an unknown session command.
+     * Removes session ids from an error, and says so if the server is the wrong one.
      *
      * @param list<string|int> $args
      */
@@ -147,7 +148,7 @@ final class Connection
         $reply = $error->getMessage();
         $secrets = array_filter($args, static fn ($word): bool => \strlen("$word") >= self::TOKEN_BYTES_MIN);
         $message = str_replace($secrets, '(redacted)', explode(', with args', $reply)[0]);
-        if (preg_match('/^ERR unknown command .SESSION\./i', $reply) && !str_contains($reply, 'with: (redacted)')) {
+        if (preg_match(self::FROM_REDIS, $reply)) {
             $message = "ERR this is not a Cloakroom server: it has no $args[0]. "
                 . 'Connect the session store to cloakroom-server instead of Redis or Valkey';
         } elseif (str_starts_with($args[0], 'SESSION.') && preg_match(self::UNSUPPORTED, $reply)) {

@@ -36,11 +36,13 @@ module Cloakroom
       TOKEN_BYTES_MIN = 22
       REVOKED_ADVICE = "If another service or a job has reset the password during this request, " \
                        'call env["cloakroom"].begin_login after it'
+      # Unlike Cloakroom, Redis quotes the arguments of an unknown session command, if it mentions them at all.
+      FROM_REDIS = /\AERR unknown command .SESSION\.\w+['`](?!, with args beginning with:(?! ['`]))/i
       # The errors of a server, or of a cluster with a node, that lacks a command or option of version 0.7.0.
       UNSUPPORTED = /ERR unknown (?:command|option)|arguments for 'session\.forget|0\.[2-7]\.0 on all nodes/i
       REFUSAL = /\A(?:SESSLIMIT|BLOCKED|REVOKED|QUOTA|OOM|MISCONF)\b/
       private_constant :ERRORS, :TRYAGAIN_PAUSES, :RESEND_SECONDS, :RESEND_PAUSE, :TOKEN_BYTES_MIN, :REVOKED_ADVICE,
-                       :UNSUPPORTED, :REFUSAL
+                       :FROM_REDIS, :UNSUPPORTED, :REFUSAL
 
       # Whether +error+ says that the account lacks the command.
       def self.forbidden?(error) = error.message.start_with?("NOPERM")
@@ -161,9 +163,9 @@ module Cloakroom
         end
       end
 
-      # Says so if the server is the wrong one. Unlike Cloakroom, Redis quotes an unknown session command's arguments.
+      # Says so if the server is the wrong one.
       def explained(reply, args)
-        if reply.match?(/\AERR unknown command .SESSION\./i) && !reply.include?("with: (redacted)")
+        if FROM_REDIS.match?(reply)
           return "ERR this is not a Cloakroom server: it has no #{args.first}. " \
                  "Connect the session store to cloakroom-server instead of Redis or Valkey"
         end
