@@ -47,6 +47,7 @@ def questions(client: Connection, tokens: list[str]) -> list[list[str]]:
     asked += [["SESSION.LIST", "web", user, "COUNT", "100"] for user in USERS]
     asked += [["SESSION.ENDED", "web", user] for user in USERS]
     asked += [["SESSION.BLOCKED", "web", "USER", "eve"], ["SESSION.LIST", "wiki", "ana"]]
+    asked += [["SESSION.LIST", "desk", "stays"], ["SESSION.ENDED", "desk", "gone"]]
     for number in map(str, range(1, 26)):
         asked += [[name, "web", number] for name in ("USER.GET", "FRIEND.LIST", "FRIEND.COUNT")]
         asked += [["USER.ID", "web", "unique:phone", f"+49{number}"]]
