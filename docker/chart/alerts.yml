@@ -63,10 +63,10 @@ groups:
           summary: "{{ $labels.instance }} has had no complete backup for 26 hours"
           remedy: "Fix the error in journalctl -u cloakroom-backup, and take a backup. Outside a cluster, each server counts only its own"
       - alert: CloakroomMemoryAlmostFull
-        # Memory that gives way to logins does not count. Version 0.4.0 reports only the total.
+        # Memory that gives way to logins does not count.
         expr: >
-          (cloakroom_memory_used_bytes - cloakroom_memory_history_ordinary_bytes - cloakroom_memory_evictable_bytes
-          or cloakroom_memory_used_bytes) / cloakroom_memory_limit_bytes > 0.9
+          (cloakroom_memory_used_bytes - cloakroom_memory_history_ordinary_bytes - cloakroom_memory_evictable_bytes)
+          / cloakroom_memory_limit_bytes > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -111,10 +111,8 @@ groups:
           summary: "The replica {{ $labels.instance }} has lost its primary"
           remedy: "Fix what master_link_error in INFO replication reports"
       - alert: CloakroomReplicaLags
-        # An intended delay does not count. Version 0.4.0 does not report it.
-        expr: >
-          (cloakroom_replica_lag_seconds - cloakroom_replica_apply_delay_seconds
-          or cloakroom_replica_lag_seconds) > 10
+        # An intended delay does not count.
+        expr: cloakroom_replica_lag_seconds - cloakroom_replica_apply_delay_seconds > 10
         for: 1m
         labels: {severity: warning}
         annotations:

@@ -13,7 +13,7 @@ witness:
   tolerations: []
   affinity: {}
 
-# Additional server options. docs/production.md recommends these two, which need 0.6.0:
+# Additional server options. docs/production.md recommends these two:
 #   maxmemory-keys: 25%  # raise or omit it if sessions are in plain keys
 #   maxmemory-evict-anonymous: true  # omit it if a drop-in store has no `user` option
 config: {}

@@ -161,15 +161,13 @@ class SecretCase(ReleaseCase):
 
 
 class KeptSecrets(SecretCase):
-    def test_rollback_reinstall_and_downgrade_keep_the_current_secrets(self) -> None:
+    def test_rollback_and_reinstall_keep_the_current_secrets(self) -> None:
         self.install_without_pods()
         for options in ((), ("--force-conflicts",), ("--server-side=false",)):
             self.assert_rollback_keeps_rotated_secrets(1, *options)
         current = self.secrets()
         self.uninstall()
         self.install_without_pods()
-        self.assertEqual(self.secrets(), current)
-        self.helm("upgrade", "cloakroom", self.old_chart(), "--reuse-values", "--no-hooks")
         self.assertEqual(self.secrets(), current)
 
 

@@ -126,17 +126,14 @@ metadata:
 {{- end -}}
 
 {{/* The metadata of a generated Secret, given `root`, `name` and whether it is a `hook`. Protects it
-     from being replaced, and from being pruned once `existingSecret` names it. A hook names its
-     release, so that the chart of 0.6.0 can adopt it in a downgrade. */}}
+     from being replaced, and from being pruned once `existingSecret` names it. */}}
 {{- define "cloakroom.keptSecret" -}}
-{{ include "cloakroom.metadata" (dict "root" .root "name" .name "labels" (ternary (dict "app.kubernetes.io/managed-by" "Helm") dict .hook)) }}
+{{ include "cloakroom.metadata" (dict "root" .root "name" .name) }}
   annotations:
     helm.sh/resource-policy: keep
 {{- if .hook }}
     helm.sh/hook: pre-install,pre-upgrade
     helm.sh/hook-weight: "-1"  # before the Jobs that read it
-    meta.helm.sh/release-name: {{ quote .root.Release.Name }}
-    meta.helm.sh/release-namespace: {{ quote .root.Release.Namespace }}
 {{- end }}
 {{- if include "cloakroom.offline" .root }}
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
