@@ -128,7 +128,6 @@ build_release() {
   if [ ! -f "$old/build/build.ninja" ]; then
     need_toolchain
     need_clang
-    ! git grep -q libspdlog-dev "$1" -- dev .dev || need libspdlog-dev  # releases before 0.3.0
     mkdir -p "$old"
     git archive "$1" | tar -x -C "$old"
     # ccache does not cache a precompiled header that has timestamps.

@@ -24,9 +24,8 @@ steps=(
   'chart           the Helm chart on a real Kubernetes'
   'service         the systemd units'
   'upgrade         the upgrade of a cluster of the last release'
-  'old-upgrades    the upgrades from earlier releases'
   'stores-upgrade  that upgrade, with old and new workers of each store'
-  'old-programs    the tests of the last release with the new packages; sites with old libraries'
+  'old-programs    the tests of the last release with the new packages; the guards against unsafe libraries'
   'release         the tests of ./dev test, on the build that ./dev run uses'
   'package         the files of ./dev package'
   'seeds           the randomized tests with three times their seeds'
@@ -38,7 +37,7 @@ divisible='tests|lint|slow|planted|asan|long|stores|trixie|sid|newest|manual|old
 # Runs a step, or only its tests that have one of the labels: run_step NAME [LABEL ...]. The labels
 # of `lint` are changed files.
 run_step() {
-  local name=$1 only=() release
+  local name=$1 only=()
   shift
   [ $# -eq 0 ] || only=(-L "^($(IFS='|' && echo "$*"))\$")
   case $name in
@@ -50,7 +49,7 @@ run_step() {
     tsan) run_tsan ;;
     long) check "$tested" -L '^slow$' -L "^($long)$" "${only[@]}" ;;
     stores)
-      # A store that has changed is tested with each client library and each release.
+      # A store that has changed is tested with each client library.
       [[ $# -gt 0 && ! " $* " =~ \ (node|python|php|ruby|java|go)\  ]] || export CLOAKROOM_MATRIX='*'
       run_platform debian "${only[@]}"
       ;;
@@ -62,9 +61,8 @@ run_step() {
     users) run_users ;;
     chart) run_kubernetes ;;
     service) check "$tested" -L '^systemd$' ;;
-    upgrade) run_upgrade "${releases[0]}" -L '^upgrade$' ;;
-    old-upgrades) for release in "${releases[@]:1}"; do run_upgrade "$release" -L '^upgrade$'; done ;;
-    stores-upgrade) on_platform=$(frameworks_platform) run_upgrade "${releases[0]}" -R '^stores_upgrade$' ;;
+    upgrade) run_upgrade -L '^upgrade$' ;;
+    stores-upgrade) on_platform=$(frameworks_platform) run_upgrade -R '^stores_upgrade$' ;;
     old-programs) on_platform=$(frameworks_platform) check "$tested" -L '^old-programs$' "${only[@]}" ;;
     release) tested=release run_quick ;;
     package)

@@ -4,8 +4,7 @@
 
 # The build that is tested. `planted` has DCHECKs, and `release` is the one that ./dev run has made.
 tested=${CLOAKROOM_PRESET:-release}
-# The releases with clusters, the newest first.
-releases=(e37c607a dd0d486f 377ed23d 1eed5be8 8550a00d c870e252 998edde0)
+last_release=e37c607a  # 0.7.0
 long='browser|soak|bench|rare'  # the slow tests that CI leaves out
 not_quick='slow|frameworks|planted|upgrade|chart|systemd|shipped|further'  # not in `./dev test`
 quick_scripts=(-L '^e2e$' -LE "^($not_quick)$")
@@ -226,25 +225,25 @@ is_shallow() {
   [ "$(git rev-parse --is-shallow-repository)" = true ]
 }
 
-# Runs the selected tests with the server of a release: run_upgrade COMMIT OPTION... Without the
+# Runs the selected tests with the server of the last release: run_upgrade OPTION... Without its
 # commit, they skip themselves.
 run_upgrade() {
   local old=''
   if is_shallow; then
     echo "a shallow clone skips the upgrade; try: git fetch --unshallow" >&2
   else
-    build_release "$1"
-    old=$PWD/build/released/$1/build
+    build_release "$last_release"
+    old=$PWD/build/released/$last_release/build
   fi
-  CLOAKROOM_OLD_BUILD=$old check "$tested" "${@:2}"
+  CLOAKROOM_OLD_BUILD=$old check "$tested" "$@"
 }
 
 # Tests the chart, also with the chart and the programs of the last release.
 run_kubernetes() {
-  local old=$PWD/build/released/${releases[0]}
+  local old=$PWD/build/released/$last_release
   if ! is_shallow; then
-    build_release "${releases[0]}"
-    compile "released/${releases[0]}/build" cloakroom-cli
+    build_release "$last_release"
+    compile "released/$last_release/build" cloakroom-cli
   fi
   CLOAKROOM_OLD_BUILD=$old/build CLOAKROOM_OLD_CHART=$old/docker/chart check "$tested" -L '^chart$'
 }

@@ -31,7 +31,7 @@ jobs:
           git config --system --add safe.directory '*'
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0  # the tests take earlier releases from git
+          fetch-depth: 0  # the tests take the last release from git
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:

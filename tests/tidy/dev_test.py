@@ -185,10 +185,6 @@ class DevTest(unittest.TestCase):
         self.assertIn("-DCLOAKROOM_DEVELOP=ON", self.quick.output)
         self.assertNotIn("-DCLOAKROOM_DEVELOP=ON", Run("build", "tuned").output)
 
-    def test_all_installs_the_library_that_only_older_releases_need(self):
-        self.assertIn("libspdlog-dev", self.all.packages)
-        self.assertNotIn("libspdlog-dev", self.quick.packages)
-
     def test_programs_of_others_are_for_all_alone(self):
         self.assertIn("php-redis", self.all.packages)
         self.assertNotIn("nodejs", self.all.packages, "there is a node already")
