@@ -172,9 +172,9 @@ foreach(language node python php ruby go java)
 endforeach()
 foreach(site Node:node Python:python)
   string(REGEX MATCH "(.*):(.*)" _ ${site})
-  cloakroom_script(old_libraries_${CMAKE_MATCH_2} "further;old-programs;venv;${CMAKE_MATCH_2}"
-                   stores/upgrades/old_libraries_test.py ${CMAKE_MATCH_1})
-  cloakroom_label(old_libraries_${CMAKE_MATCH_2} NEEDS ${programs})
+  cloakroom_script(library_guards_${CMAKE_MATCH_2} "further;old-programs;venv;${CMAKE_MATCH_2}"
+                   stores/upgrades/library_guards_test.py ${CMAKE_MATCH_1})
+  cloakroom_label(library_guards_${CMAKE_MATCH_2} NEEDS ${programs})
 endforeach()
 # Next.js is slow to install and to build, so its tests share one build.
 cloakroom_script(next_build "further;next" stores/next/build.py)

@@ -168,6 +168,7 @@ class Browser:
         self.cookie = ""  # the session's, as name=value, or a phone's id
         self.cookie_end = 0.0
         self.sent_at = 0.0  # a cookie that ends later was not deleted, however late it arrives
+        self.ahead = 0  # the seconds by which its clock is ahead
         self.other_cookies: dict[str, str] = {}
         self.headers: list[tuple[str, str]] = []  # of the last response
         self.got_cookie = False  # whether that has set or deleted the session's cookie
@@ -179,7 +180,7 @@ class Browser:
         return other
 
     def send(self, path: str, **query: object) -> http.client.HTTPConnection:
-        self.sent_at = time.time()
+        self.sent_at = time.time() + self.ahead
         connection = http.client.HTTPConnection("127.0.0.1", self.app.port, timeout=PATIENCE)
         headers = {"User-Agent": self.agent, "Connection": "close"} | self.own_headers
         if self.is_bearer:

@@ -42,6 +42,6 @@ class SharedClock:
 
     def advance(self, seconds: int) -> None:
         self.ahead += seconds
-        self.applications.set(f"+{self.ahead}")
+        self.applications.set(f"{self.ahead:+}")
         with self.file.open("r+b") as file:  # the server has mapped it
             file.write(struct.pack("<q", self.ahead * 1000))

@@ -14,7 +14,6 @@ import zipfile
 import servers
 from apps import HERE, NAMESPACE, QUICK_JVM, App, Browser
 from framework_pages_test import git_install
-from released import checkout
 
 GIT_URL = servers.ROOT.as_uri()
 NODE_PAGES = ("express", "fastify", "hono", "next", "sveltekit", "fetch", "better-auth")
@@ -111,20 +110,6 @@ class Install(unittest.TestCase):
 
     def test_wheel_installs_and_serves_a_login(self) -> None:
         self.with_pip(self.archive("cloakroom_session-*.whl"))
-
-    def test_wheel_upgrade_replaces_the_package_with_the_old_name(self) -> None:
-        readme = (servers.ROOT / "client/python/README.md").read_text("utf-8")
-        commands = re.search(r"### Upgrading.*?\n\n(    pip .*?)\n\n", readme, re.S)[1].replace(
-            "pip ", "v/bin/python -m pip ").replace("build/package", str(self.archives))
-        with checkout("client/python", release="1eed5be8") as old:
-            self.execute("/usr/bin/python3", "-m", "pip", "wheel", "--no-deps", "--no-index",
-                         "--no-build-isolation", old / "client/python")
-        for installed in ("the old wheel", "both wheels"):
-            self.pip_install(*self.project.glob("cloakroom-0.4.0-*.whl"))
-            self.execute("sh", "-ec", commands, PIP_NO_INDEX="1")
-            found = [each.name.split("-")[0] for each in self.project.glob("v/**/*.dist-info")]
-            self.assertEqual(found, ["cloakroom_session"], installed)
-            self.execute("v/bin/python", "-I", "-c", "from cloakroom import Sessions, testing")
 
     def test_pip_installs_the_package_from_a_git_url(self) -> None:
         shallow = self.execute("git", "-C", servers.ROOT, "rev-parse", "--is-shallow-repository")

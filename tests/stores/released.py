@@ -1,4 +1,4 @@
-"""Workers with the package of a release serve the same browsers as workers with this checkout's."""
+"""Workers with the package of the last release, and with this checkout's, share browsers."""
 
 import contextlib
 import itertools
@@ -12,21 +12,17 @@ import unittest
 from collections.abc import Iterator
 
 import servers
-from apps import NAMESPACE, PYTHON, App, Browser, description
+from apps import NAMESPACE, App, Browser, description
 from cases import CART, DAY, SLACK, named
 from places import Place
 
-FIRST = ("django", "express", "flask", "laravel", "php", "rack", "rails")
-MANAGED = (*FIRST, "fastapi", "fastify", "hono", "symfony")
-APPLICATIONS = {"c870e252": FIRST,  # 0.2.0
-                "8550a00d": MANAGED,  # 0.3.0
-                "1eed5be8": MANAGED,  # 0.4.0
-                "377ed23d": MANAGED,  # 0.5.0
-                "dd0d486f": (*MANAGED, "go")}  # 0.6.0
+RELEASE = "e37c607a"  # 0.7.0
+APPLICATIONS = ("django", "express", "fastapi", "fastify", "flask", "go", "hono", "laravel", "php",
+                "rack", "rails", "symfony")
 
 
 @contextlib.contextmanager
-def checkout(*paths: str, release: str = "c870e252") -> Iterator[pathlib.Path]:
+def checkout(*paths: str, release: str = RELEASE) -> Iterator[pathlib.Path]:
     """A temporary folder with these paths of the release."""
     archive = subprocess.run(["git", "archive", release, *paths], cwd=servers.ROOT,
                              capture_output=True)
@@ -38,21 +34,18 @@ def checkout(*paths: str, release: str = "c870e252") -> Iterator[pathlib.Path]:
 
 
 @contextlib.contextmanager
-def old_and_new_workers(folder: pathlib.Path, release: str, store_port: int,
+def old_and_new_workers(folder: pathlib.Path, store_port: int,
                         **options: typing.Any) -> Iterator[list[App]]:
     """Runs the application of the release, and that of this checkout. For the walks, both workers
     run this checkout's site, and only their packages differ."""
     with contextlib.ExitStack() as stack:
         path = folder.relative_to(servers.ROOT)
-        root = stack.enter_context(
-            checkout("tests/stores", description(folder)["package"], release=release))
+        root = stack.enter_context(checkout("tests/stores", description(folder)["package"]))
         if options.get("walks"):
             shutil.copytree(folder, root / path, dirs_exist_ok=True,
                             ignore=shutil.ignore_patterns("node_modules"))
         modules = pathlib.Path("tests/stores/express/node_modules")
         (root / modules).symlink_to(servers.ROOT / modules)
-        about = root / path / "app.json"
-        about.write_text(about.read_text().replace("/usr/bin/python3", PYTHON))
         starting = [stack.enter_context(contextlib.closing(
             App(each / path, store_port, "cloakroom", root=each, **options)))
             for each in (root, servers.ROOT)]
@@ -61,12 +54,11 @@ def old_and_new_workers(folder: pathlib.Path, release: str, store_port: int,
 
 class Released(unittest.TestCase):
     folder: pathlib.Path
-    release: str
 
     @classmethod
     def setUpClass(cls) -> None:
         cls.place = cls.enterClassContext(Place())
-        workers = old_and_new_workers(cls.folder, cls.release, cls.place.port)
+        workers = old_and_new_workers(cls.folder, cls.place.port)
         cls.workers = dict(zip(("old", "new"), cls.enterClassContext(workers)))
 
     def assert_both_see(self, browser: Browser, **wanted: object) -> None:

@@ -15,8 +15,7 @@ from clusters import Node, ShardsCase, is_level
 from on_disk import wait_for
 
 OLD_BUILD = os.environ.get("CLOAKROOM_OLD_BUILD", "")
-RELEASE = list(released.APPLICATIONS)[-1]
-STORES = [*((name, "managed") for name in released.APPLICATIONS[RELEASE]),
+STORES = [*((name, "managed") for name in released.APPLICATIONS),
           *((name, "drop-in") for name in ("express", "php", "spring"))]
 OPTIONS = ("--cluster-replicas", "1", "--maxmemory", "1gb", "--audit-log", "audit.log")
 # The application's account, as the production guide of that release sets it up.
@@ -76,8 +75,7 @@ class RollingUpgrade(ShardsCase):
 
     def start_site(self, name, kind):
         workers = self.enterContext(released.old_and_new_workers(
-            HERE / name, RELEASE, self.port, kind=kind, timeout_ms=30_000,
-            account=("shop", "secret")))
+            HERE / name, self.port, kind=kind, timeout_ms=30_000, account=("shop", "secret")))
         return Traffic(name + kind.replace("-", ""), workers)
 
     @contextlib.contextmanager

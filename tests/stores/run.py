@@ -23,10 +23,12 @@ import servers  # noqa: E402
 import sockets  # noqa: E402
 from contract import (  # noqa: E402
     bearer, browsers, declarations, full_disk, history, impersonation, logins, pairs, passive,
-    phones, updates)
+    phones, server_version, updates)
+from recorded import logins as recorded, recording  # noqa: E402
 from walks import suite  # noqa: E402
 
 PAGE = servers.ROOT / "docs" / "clients.md"
+IS_OTHER_PLATFORM = bool(os.environ.keys() & {"CLOAKROOM_PYTHON", "CLOAKROOM_SYSTEM"})
 
 
 def documented(library: str, number: int) -> str:
@@ -65,7 +67,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     kinds["Shards"] = ours | {"place_type": places.Shards}
     kinds["ReplicaReads"] = ours | {"place_type": places.ReadingShards}
     # The page compares the versions that Debian has, and another platform's may behave otherwise.
-    if "plain" in about and not os.environ.keys() & {"CLOAKROOM_PYTHON", "CLOAKROOM_SYSTEM"}:
+    if "plain" in about and not IS_OTHER_PLATFORM:
         kinds["Plain"] = ours | {"mode": "plain"} | {
             name: measured(case) if name[5].isdigit() else None
             for name, case in vars(cases.Cases).items() if name[:4] == "test"}
@@ -84,6 +86,8 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
                      impersonation.Impersonation, passive.Passive, history.History,
                      full_disk.FullDisk):
             found[prefix + base.__name__] = base, ours | store
+        if "package" in about:
+            found[prefix + "ServerVersion"] = server_version.ServerVersion, ours | store
     if about.get("bearer"):
         for base in (bearer.Bearer, *[bearer.BearerBrowsers, bearer.BearerPairs] * matrix.IS_FULL):
             found[base.__name__] = base, ours | {"kind": "managed"}
@@ -97,10 +101,13 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
         found["Declarations"] = declarations.Declarations, {}
     if is_managed and (folder / "api.py").exists():
         found["Differential"] = differential.Differential, ours
-    releases = list(released.APPLICATIONS)
-    for release in releases if matrix.IS_FULL else releases[-1:]:
-        if folder.name in released.APPLICATIONS[release]:
-            found[f"Released_{release}"] = released.Released, ours | {"release": release}
+    # What a framework itself has put into a session need not be valid in its other versions.
+    if not IS_OTHER_PLATFORM and os.environ.get("CLOAKROOM_BOOT", "4") == "4":
+        for site in recording.recorded_sites(folder):
+            base = recorded.RememberCookies if site.variant == "accounts" else recorded.Sessions
+            found[f"Recorded_{site.variant.replace('-', '_')}"] = base, {"site": site}
+    if folder.name in released.APPLICATIONS:
+        found["Released"] = released.Released, ours
     if is_managed and "package" in about:
         add_for_each(faults.Faults, about.get("worker", {}).get("clients", about["clients"]))
     if "sockets" in about:

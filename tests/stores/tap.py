@@ -19,8 +19,6 @@ from resp import Connection, encode
 # What clients send by themselves when they connect.
 GREETINGS = (b"HELLO", b"CLIENT", b"SELECT", b"INFO", b"PING", b"ECHO", b"QUIT")
 TOKEN = re.compile(rb"[\w,-]{22,}")
-UNKNOWN_OPTION = b"ERR unknown option '%s', must be one of: IDLE, ABS, AUTHAT\r\n"
-PARTIAL = b"PARTIAL Some shards have answered, but shard 1 replied: "
 RESET = b""  # in place of a reply: the connection is reset, as when its server is killed
 
 
@@ -91,8 +89,6 @@ class Tap(socketserver.ThreadingTCPServer):
         self.tokens: list[bytes] = []  # those that commands have named
         self.exchanges: list[Exchange] | None = None  # while it is recording
         self.allows_subscribers = True
-        self.unknown_option = b""  # the store refuses it, as an older version does
-        self.is_half_upgraded = False  # only some shards refuse that option
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def finish_request(self, request: typing.Any, client_address: typing.Any) -> None:
@@ -116,9 +112,6 @@ class Tap(socketserver.ThreadingTCPServer):
                 if reply == RESET:
                     request.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
                     return request.close()
-                if self.unknown_option and self.unknown_option in words:
-                    reply = b"-" + (PARTIAL if self.is_half_upgraded else b"")
-                    reply += UNKNOWN_OPTION % self.unknown_option
                 if reply is None:
                     store.send_bytes(encode(words))
                     reply = store.read_raw()

@@ -231,16 +231,3 @@ class Browsers(StoreCase):
                 with owner.copy().slow("/end-others"):
                     owner.get(path, **FACTOR)
                 self.assertEqual((owner.user, phone.user), ("ana", None))
-
-    @not_for("recipe")
-    def test_store_works_with_a_server_that_lacks_the_newer_options(self) -> None:
-        """Each option gets a new worker, because a store may remember the refusal."""
-        for option in (b"SEEN", b"NOREUSE" if self.kind == "managed" else b"WITHVERSION"):
-            with self.subTest(option), self.start() as app:
-                app.tap.unknown_option = option
-                browser = Browser(app)
-                browser.get("/set", key="cart", value="3")
-                browser.get("/login", user="ana")
-                browser.get("/renew", **FACTOR)
-                browser.get("/set", key="cart", value="4")
-                self.assertEqual(browser.sees("cart", "factor"), ("ana", "4", "1"))

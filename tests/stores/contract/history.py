@@ -50,21 +50,6 @@ class History(StoreCase):
                     self.assertEqual(phone.get("/why"),
                                      {"reason": "revoked", "detail": given.get("reason", usual)})
 
-    def test_device_calls_work_with_a_server_that_takes_no_reason(self) -> None:
-        self.end_others_without_a_reason(is_half_upgraded=False)
-
-    def test_device_calls_work_while_only_some_shards_take_a_reason(self) -> None:
-        self.end_others_without_a_reason(is_half_upgraded=True)
-
-    def end_others_without_a_reason(self, is_half_upgraded: bool) -> None:
-        with self.start() as app:
-            app.tap.unknown_option, app.tap.is_half_upgraded = b"REASON", is_half_upgraded
-            phone, laptop = Browser(app), Browser(app)
-            for browser in (phone, laptop):
-                browser.get("/login", user="ana")
-            laptop.get("/end-others", reason="lost")
-            self.assertEqual((phone.user, self.endings()), (None, [(b"revoked", b"")]))
-
     def test_overlong_reason_does_not_prevent_the_revocation(self) -> None:
         phone = self.logged_in()
         self.logged_in().get("/end-others", reason="ä" * 300)

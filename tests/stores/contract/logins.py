@@ -1,4 +1,4 @@
-"""The rule "a revocation refuses earlier logins", with a wrong clock and with an older server."""
+"""The rule "a revocation refuses earlier logins", also with a wrong clock."""
 
 import contextlib
 import itertools
@@ -93,14 +93,7 @@ class Logins(ContractCase):
         self.assertFalse(all(self.outlives_revocation(True, "gate", each) for each in HEAD_STARTS))
         self.app.wait_for_log("begin_login|[bB]eginLogin", known)
 
-    @not_for("recipe")
-    def test_older_server_that_denies_time_leaves_the_web_servers_clock(self) -> None:
-        self.app.tap.unknown_option = b"AUTHAGE"
-        with self.app.tap.calling(lambda name: b"-NOPERM no\r\n" if name == b"TIME" else None):
-            self.check_logins(has_session=True)
-
     def test_revocation_rejects_only_earlier_logins_despite_clock_skew(self) -> None:
-        """The older server comes last, because a store may remember it."""
         self.check_that_a_fast_clock_leaves_a_new_session_unread()
         for has_session in (False, True):
             with self.subTest("resent", has_session=has_session):
@@ -108,9 +101,7 @@ class Logins(ContractCase):
                                      for each in HEAD_STARTS),
                                  f"{Rule.REFUSAL}: a retry has the old age")
         clocks = ("+0", "-10m", "+10m", frozen(-600), frozen(600))
-        options = (b"", b"AUTHAGE") if "package" in self.app.about else (b"",)
-        for option, clock, has_session in itertools.product(options, clocks, (False, True)):
-            with self.subTest(server_lacks=option, clock=clock, has_session=has_session):
-                self.app.tap.unknown_option = option
+        for clock, has_session in itertools.product(clocks, (False, True)):
+            with self.subTest(clock=clock, has_session=has_session):
                 self.clock.set(clock)
                 self.check_logins(has_session)

@@ -71,15 +71,13 @@ class Updates(StoreCase):
         self.assertEqual([each for each in self.app.tap.tokens if each in stored], [])
 
     @not_for("recipe")
-    def test_error_names_the_missing_permission_or_version(self) -> None:
-        browser = self.logged_in(role="admin")
-        for error, advice in (
-                (b"-NOPERM this user has no permissions to run the '%s' command\r\n",
-                 r"\+session\.update"),
-                (b"-ERR unknown command '%s', with args beginning with: \r\n", r"0\.5\.0")):
-            known = len(self.app.log())
-            with self.app.tap.calling(lambda name, error=error: (
-                    error % name if name in (b"SESSION.READ", b"SESSION.UPDATE") else None)):
-                self.assertGreaterEqual(self.update(value="guest"), 500)
-            self.app.wait_for_log(advice, known)
+    def test_error_names_the_missing_permission(self) -> None:
+        def refuse(name: bytes) -> bytes | None:
+            error = b"-NOPERM this user has no permissions to run the '%s' command\r\n" % name
+            return error if name in (b"SESSION.READ", b"SESSION.UPDATE") else None
+
+        browser, known = self.logged_in(role="admin"), len(self.app.log())
+        with self.app.tap.calling(refuse):
+            self.assertGreaterEqual(self.update(value="guest"), 500)
+        self.app.wait_for_log(r"\+session\.update", known)
         self.assertEqual(browser.sees("role"), ("ana", "admin"))

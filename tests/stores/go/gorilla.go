@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"net/http"
+	"os"
 	"time"
 
 	cloakroom "cloakroom.example/cloakroom.git/client/go"
@@ -39,6 +40,9 @@ func newGorillaStore() gorillaStore {
 		return gorillaStore{Store: usual}
 	}
 	ours := gorillastore.New(connect(), dropInOptions(), keyPair...)
+	if os.Getenv("OLD_COOKIES") == "1" {
+		ours.SetMaxAge(0) // Signatures never expire, because libfaketime cannot set Go's clock back.
+	}
 	ours.Options = cookieOptions.ToGorillaOptions()
 	return gorillaStore{Store: ours, ours: ours, devices: ours.Store}
 }

@@ -1,7 +1,6 @@
 package main
 
-// The set-up of the stores for ../CONTRACT.md. The site of the walks is built without this file,
-// because it must also compile with the last release: see serve.sh.
+// The set-up of the stores for ../CONTRACT.md.
 
 import (
 	"context"

@@ -77,13 +77,8 @@ def is_background_request(headers: email.message.Message) -> bool:
 
 
 def revoke(user: str, reason: str, *which: str) -> None:
-    try:
-        call("SESSION.REVOKE", NS, user, *which,
-             "REASON", reason.encode()[:200].decode(errors="ignore"))
-    except ReplyError as error:
-        if "ERR unknown option" not in str(error):
-            raise
-        call("SESSION.REVOKE", NS, user, *which)
+    call("SESSION.REVOKE", NS, user, *which,
+         "REASON", reason.encode()[:200].decode(errors="ignore"))
 
 
 def update_all(user: str, key: str, value: str | None) -> None:

@@ -18,7 +18,7 @@ make_if_changed() {
 }
 
 maven() {
-  MAVEN_OPTS='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC' mvn --batch-mode --quiet "$@"
+  MAVEN_OPTS='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC' env -u LD_PRELOAD mvn --batch-mode --quiet "$@"
 }
 
 make_jar() {
@@ -35,10 +35,7 @@ classpath() {
   echo "$out/$boot:$(echo "$out"/jar/*.jar):$(cat "$out/$boot.classpath")"
 }
 
-# The walks also compile the application with the package of 0.6.0, which lacks what Recent uses.
 make_app() {
-  local GLOBIGNORE=
-  grep -q SessionLabel "$out"/jar/*.jar || GLOBIGNORE=$app/shop/Recent.java
   rm -rf "${out:?}/$boot"
   javac -J-XX:TieredStopAtLevel=1 -parameters -Xlint:all,-classfile,-path -Werror \
     -cp "$(classpath)" -d "$out/$boot" "$app"/shop/*.java

@@ -20,12 +20,11 @@ from places import HEAD_STARTS
 from . import devices, fixed, owner, steps
 from .history import History
 from .player import Player
-from .rules import EXTRA, Rules, Violation
+from .rules import Rules, Violation
 from .steps import Walk
 
 ONLY_SEED, ONLY_WALK = os.environ.get("CLOAKROOM_SIM_SEED"), os.environ.get("CLOAKROOM_WALK")
 SEEDS = (300 if IS_FULL else 30) * int(os.environ.get("CLOAKROOM_TEST_SEEDS", 1))
-RELEASE = list(released.APPLICATIONS)[-1]
 
 
 def random_walks(count: int) -> dict[str, Walk]:
@@ -162,7 +161,7 @@ class Walks(unittest.TestCase):
     def test_walks_with_a_worker_of_the_last_release(self) -> None:
         """A walk need only pass if it does so with the release alone, also in its shortest form."""
         old, new = self.enterContext(
-            released.old_and_new_workers(self.folder, RELEASE, self.port, **self.options("old")))
+            released.old_and_new_workers(self.folder, self.port, **self.options("old")))
 
         def release_fails(walk: Walk) -> bool:
             """A shorter head start may hide a fault of the release by chance."""
@@ -173,9 +172,7 @@ class Walks(unittest.TestCase):
             walk = [step for step in drawn if step[0] != "keys"]
             for workers in ([old, new], [new, old]):
                 kind = self.violation(workers, walk)
-                # Tabs with an older cookie share an id, which 0.6.0 derives from the cookie alone.
-                is_documented = kind == EXTRA and any("older" in step for step in walk)
-                if not kind or is_documented or release_fails(walk):
+                if not kind or release_fails(walk):
                     continue
                 if not release_fails(self.shrink(workers, walk, kind)):
                     with self.subTest(name, first="old" if workers[0] is old else "new"):

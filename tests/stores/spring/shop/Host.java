@@ -12,7 +12,6 @@ import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.boot.json.JsonParserFactory;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.core.NestedExceptionUtils;
-import org.springframework.util.ClassUtils;
 
 /** Starts and stops applications as its input asks. ../../CONTRACT.md describes both. */
 public final class Host {
@@ -28,8 +27,7 @@ public final class Host {
       Map<String, Object> request = JsonParserFactory.getJsonParser().parseMap(line);
       try {
         if (request.get("start") instanceof Map<?, ?> variables) {
-          Class<?> site = variables.containsKey("USERS")
-              ? Accounts.class : ClassUtils.resolveClassName("shop.Recent", null);
+          Class<?> site = variables.containsKey("USERS") ? Accounts.class : Options.class;
           running.put(variables.get("PORT"), new SpringApplicationBuilder(site)
               .properties(properties(variables)).registerShutdownHook(false).run());
         } else {

@@ -28,10 +28,10 @@ import org.springframework.web.bind.annotation.RestController;
 import org.springframework.web.servlet.ModelAndView;
 import org.springframework.web.servlet.mvc.support.RedirectAttributes;
 
-/** {@link Shop}, with all that needs a package after 0.6.0. */
+/** {@link Shop}, with passive requests and labels, and the pages that test them. */
 @Configuration(proxyBeanMethods = false)
 @Import(Shop.class)
-class Recent {
+class Options {
   @Bean
   PassiveRequests passiveRequests() {
     return request ->

@@ -1,0 +1,46 @@
+"""A server that lacks something that the packages need gets no second attempt without it."""
+
+import re
+
+from apps import Browser
+
+from .case import StoreCase
+
+ADVICE = "This needs Cloakroom 0.7.0 or later on all nodes"
+OPTION = b"ERR unknown option '%s', must be one of: IDLE, ABS, AUTHAT"
+COMMAND = b"ERR unknown command '%s', with args beginning with: "
+PARTIAL = b"PARTIAL Some shards have answered, but shard 1 replied: "
+# A path, the words for which the server refuses a command, and its error.
+REFUSALS = (("/login", (b"AUTHAGE",), OPTION),
+            ("/end-others", (b"REASON",), OPTION),
+            ("/end-others", (b"REASON",), PARTIAL + OPTION),
+            ("/update-all", (b"SESSION.READ", b"SESSION.UPDATE"), COMMAND))
+
+
+class ServerVersion(StoreCase):
+    def check_refusal(self, browser: Browser, path: str, lacked: tuple[bytes, ...],
+                      error: bytes) -> None:
+        def refuse(name: bytes) -> bytes | None:
+            word = next((each for each in lacked if each in tap.last[name]), None)
+            return word and b"-%s\r\n" % (error % word)
+
+        tap, known = self.app.tap, len(self.app.log())
+        tap.last.clear()
+        with tap.calling(refuse), tap.recording() as exchanges:
+            status = browser.status(path, user="ana", key="role", value="guest")
+        names = [each.words[0] for each in exchanges]
+        refused = [at for at, each in enumerate(exchanges) if b"ERR unknown" in each.reply]
+        self.assertGreaterEqual(status, 500, names)
+        self.assertEqual(len(refused), 1, names)
+        self.assertNotIn(names[refused[0]], names[refused[0] + 1:], "the command was repeated")
+        self.assertNotIn(b"INFO", tap.last, "applications' accounts lack INFO")
+        self.app.wait_for_log("ERR unknown .*" + re.escape(ADVICE), known)
+
+    def test_refusal_fails_the_request_and_names_the_version_that_is_needed(self) -> None:
+        for path, lacked, error in REFUSALS:
+            with self.subTest(path, error=error):
+                self.setUp()
+                other = self.logged_in(role="admin")
+                browser = self.logged_in() if path == "/end-others" else Browser(self.app)
+                self.check_refusal(browser, path, lacked, error)
+                self.assertEqual(other.sees("role"), ("ana", "admin"))
