@@ -21,19 +21,13 @@ const (
 func (s *Store) call(ctx context.Context, args ...any) (any, error) {
 	attempts := retryState{command: args[0].(string)}
 	for {
-		cmd := redis.NewCmd(ctx, flatten(make([]any, 0, 16), args, attempts.omitted)...)
+		cmd := redis.NewCmd(ctx, flatten(make([]any, 0, 16), args, attempts.omitsOptional)...)
 		err := s.client.Process(ctx, sentOnce{Cmd: cmd})
 		if err == nil {
 			return attempts.result(cmd.Val()), nil
 		}
 		if isNilReply(err) {
 			return nil, nil
-		}
-
-		if option := unsupportedOption(err, args, attempts.omitted); option != "" {
-			attempts.omit(option)
-			args = append(args, s.substituteFor(ctx, option, cmd.Args()))
-			continue
 		}
 
 		failure := classifyFailure(err)
@@ -50,14 +44,10 @@ func (s *Store) call(ctx context.Context, args ...any) (any, error) {
 
 // retryState is what call remembers between the attempts to run one command.
 type retryState struct {
-	command    string
-	omitted    []string  // the options that the next attempt leaves out
-	giveUpAt   time.Time // zero until the first failure
-	mayHaveRun bool      // whether the reply to an earlier attempt was lost
-}
-
-func (r *retryState) omit(option string) {
-	r.omitted = append(r.omitted, option)
+	command       string
+	omitsOptional bool      // whether the next attempt leaves out each [optional]
+	giveUpAt      time.Time // zero until the first failure
+	mayHaveRun    bool      // whether the reply to an earlier attempt was lost
 }
 
 // recordFailure prepares the next attempt.
@@ -73,7 +63,7 @@ func (r *retryState) recordFailure(failure failureKind) {
 		// The server may have replaced the id before its reply was lost. It accepts the same
 		// rotation again and applies it only once, but only without noReuse.
 		// See the rule "a lost reply logs nobody out".
-		r.omit("NOREUSE")
+		r.omitsOptional = true
 	}
 }
 
@@ -147,6 +137,8 @@ func classifyFailure(err error) failureKind {
 func classifyErrorReply(reply string) failureKind {
 	beginsReply := func(prefix string) bool { return strings.HasPrefix(reply, prefix) }
 	switch {
+	case unsupportedReply.MatchString(reply):
+		return failurePermanent
 	case slices.ContainsFunc(uncertainReplies, beginsReply):
 		return failureUncertain
 	case slices.ContainsFunc(temporaryReplies, beginsReply):
@@ -180,21 +172,19 @@ type sentOnce struct{ *redis.Cmd }
 
 func (sentOnce) NoRetry() bool { return true }
 
-// optional is the name of an option with its arguments. A repetition of the command can leave it
-// out, as for a server that is too old for it. See compat.go.
-type optional []any
+// optional is a flag that the repetition of a command may leave out. See recordFailure.
+type optional string
 
-// flatten appends args to flat, with the contents of each nested list in its place. It leaves out
-// each optional whose name is in omitted.
-func flatten(flat, args []any, omitted []string) []any {
+// flatten appends args to flat, with the contents of each nested list in its place.
+func flatten(flat, args []any, omitsOptional bool) []any {
 	for _, arg := range args {
-		switch nested := arg.(type) {
+		switch arg := arg.(type) {
 		case optional:
-			if !slices.Contains(omitted, nested[0].(string)) {
-				flat = append(flat, nested...)
+			if !omitsOptional {
+				flat = append(flat, string(arg))
 			}
 		case []any:
-			flat = flatten(flat, nested, omitted)
+			flat = flatten(flat, arg, omitsOptional)
 		default:
 			flat = append(flat, arg)
 		}

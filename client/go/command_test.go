@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -48,6 +49,7 @@ func (c *interceptor) Read(b []byte) (int, error) {
 type faults struct {
 	address        string
 	reply          string       // for every other session command, unless it is ""
+	only           string       // unless it is "", commands without this word pass and are not counted
 	commands       atomic.Int64 // counts the session commands
 	refusedDials   atomic.Int64 // how many of the next connections fail
 	unknownPrimary atomic.Int64 // how often the sentinel will know no primary
@@ -64,7 +66,7 @@ func (f *faults) dial(_ context.Context, network, _ string) (net.Conn, error) {
 func (f *faults) answer(command []byte) string {
 	switch {
 	case bytes.Contains(command, []byte("SESSION.")):
-		if f.commands.Add(1)%2 == 1 {
+		if bytes.Contains(command, []byte(f.only)) && f.commands.Add(1)%2 == 1 {
 			return f.reply
 		}
 	case bytes.Contains(command, []byte("get-master-addr-by-name")):
@@ -145,4 +147,44 @@ func TestCommandThatMayHaveRunIsRepeatedOnlyIfThatIsSafe(t *testing.T) {
 		_, ended := site.EndAllDevices(t.Context(), "ana")
 		equal(t, []bool{listed == nil, ended == nil}, []bool{true, false})
 	}
+}
+
+const needsUpgrade = ". This needs Cloakroom 0.7.0 or later on all nodes"
+
+func TestUnsupportedCommandNamesTheVersionAndIsNotRepeated(t *testing.T) {
+	direct := start(t, cloakroom.Options{})
+	for _, reply := range []string{
+		"ERR unknown option 'WITHTTL', must be one of: NS",
+		"ERR unknown command 'SESSION.LIST', with args beginning with: (redacted)",
+		"ERR AUTHAGE needs version 0.5.0 on all nodes: upgrade 127.0.0.1:7001",
+		"PARTIAL Some shards have answered, but shard 1 replied: ERR unknown option 'REASON'",
+	} {
+		f := &faults{reply: "-" + reply + "\r\n"}
+		_, err := direct.behind(f, "single").Devices(t.Context(), "ana")
+		equal(t, []any{fmt.Sprint(err), f.commands.Load()}, []any{"cloakroom: " + reply + needsUpgrade, int64(1)})
+	}
+}
+
+func TestRedisIsToldFromCloakroom(t *testing.T) {
+	f := &faults{reply: "-ERR unknown command 'SESSION.LIST', with args beginning with: 'shop' 'ana' \r\n"}
+	_, err := start(t, cloakroom.Options{}).behind(f, "single").Devices(t.Context(), "ana")
+	equal(t, fmt.Sprint(err), "cloakroom: ERR SESSION.LIST is unknown: this is not a Cloakroom server")
+}
+
+func TestLoginNeedsAServerWithExplainButNoPermissionForIt(t *testing.T) {
+	direct := start(t, cloakroom.Options{})
+	replaceLogin := func(s site) (err error) {
+		s.request(direct.login(nil), func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+			err = s.Login(ctx, "bob")
+		})
+		return err
+	}
+	denied := &faults{only: "EXPLAIN", reply: "-NOPERM no\r\n"}
+	site := direct.behind(denied, "single")
+	equal(t, errors.Join(replaceLogin(site), replaceLogin(site)), nil)
+	equal(t, denied.commands.Load(), int64(1))
+
+	unknown := &faults{only: "EXPLAIN",
+		reply: "-ERR unknown command 'SESSION.EXPLAIN', with args beginning with: (redacted)\r\n"}
+	equal(t, strings.HasSuffix(fmt.Sprint(replaceLogin(direct.behind(unknown, "single"))), needsUpgrade), true)
 }

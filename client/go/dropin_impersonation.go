@@ -121,8 +121,7 @@ func (r *dropInRequest[K]) handToImpersonator(ctx context.Context, session store
 	details := asMap(reply)
 	since := max(asInt(details["auth_at"]), asInt(details["created"]))
 	idle := max(1, (asInt(details["deadline"])-asInt(details["seen"]))/1000)
-	// A server before 0.7.0 would keep the customer's label.
-	meta := loginMeta{label: d.labelIn(session.fields)}.changesTo(loginMeta{actingAs: session.actingAs})
+	meta := []any{actingAsMeta, session.actingAs}
 	_, err = d.call(ctx, "SESSION.SAVE", d.namespace, session.id, "IFHANDLE", session.handle, "IDLE", idle,
 		"REPLACE", "RESTART", r.userOption(owner, meta), "AUTHAT", since, session.fields.options())
 	if isRefusal(err) {

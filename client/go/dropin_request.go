@@ -96,14 +96,14 @@ const (
 
 // read returns the session with this id. If there is none, the result has no handle.
 func (d *DropIn[K]) read(ctx context.Context, id string) (storedSession, error) {
-	reply, err := d.call(ctx, "SESSION.LOAD", d.namespace, id, "JOINED", optional{"WITHVERSION"})
+	reply, err := d.call(ctx, "SESSION.LOAD", d.namespace, id, "JOINED", "WITHVERSION")
 	if err != nil {
 		return storedSession{}, err
 	}
 	if reply == nil {
 		return storedSession{}, nil
 	}
-	items := withDefaultVersion(splitJoined(reply))
+	items := splitJoined(reply)
 	return storedSession{
 		id:      id,
 		user:    items[loadedUser],
@@ -139,7 +139,7 @@ func (d *DropIn[K]) refresh(ctx context.Context, session *knownSession) error {
 func (d *DropIn[K]) readUpdatesAndLabel(ctx context.Context, session *knownSession, latest Fields) error {
 	// NODATA would leave out the meta too, so this asks for one field.
 	reply, err := d.call(ctx, "SESSION.GET", session.id, "FIELDS", 1, d.options.UserKey, "NOTOUCH",
-		optional{"SEEN", session.version}, "NS", d.namespace)
+		"SEEN", session.version, "NS", d.namespace)
 	if err != nil {
 		return err
 	}

@@ -125,7 +125,7 @@ func (d *DropIn[K]) changesUser(save *pendingSave) bool {
 func (r *dropInRequest[K]) merge(ctx context.Context, save *pendingSave) error {
 	save.user = save.base.user
 	meta := loginMeta{actingAs: save.base.actingAs}.changesTo(loginMeta{actingAs: save.actingAs})
-	err := r.sendSave(ctx, save, metaOption(meta), optional{"SEEN", max(save.base.version, 1)})
+	err := r.sendSave(ctx, save, metaOption(meta), "SEEN", max(save.base.version, 1))
 	if isDiskFull(err) && len(save.changes) == 0 {
 		return nil // The save would only have extended the session.
 	}
@@ -135,7 +135,7 @@ func (r *dropInRequest[K]) merge(ctx context.Context, save *pendingSave) error {
 // logIn gives an anonymous session its user, and merges the changed fields.
 func (r *dropInRequest[K]) logIn(ctx context.Context, save *pendingSave) error {
 	invariant(save.user != "", "a login has a user")
-	options := []any{r.userOption(save.user, r.store.metaChangesOf(save)), r.authAgeOption(save.user)}
+	options := []any{r.userOption(save.user, r.store.metaOfSave(save)), r.authAgeOption(save.user)}
 	if save.base.version == createdVersion {
 		// The policy strict-login refuses a login that keeps its id, which somebody may have
 		// planted. No browser has had this id yet, and RESTART tells the server so.
@@ -152,36 +152,18 @@ func (r *dropInRequest[K]) endLogin(ctx context.Context, save *pendingSave) erro
 		return err
 	}
 	save.changes = save.fields
-	wasImpersonated := save.base.isImpersonated()
-	err := r.sendSave(ctx, save, r.userOption(save.user, r.store.metaChangesOf(save)),
+	err := r.sendSave(ctx, save, r.userOption(save.user, r.store.metaOfSave(save)),
 		r.authAgeOption(save.user), "REPLACE")
-	if !save.isStored {
+	if !save.isStored || save.user == "" {
 		return err
 	}
-	if save.user != "" {
-		r.store.explainLogout(ctx, save.id, replacedByLogin)
-	}
-	if !wasImpersonated {
-		return nil
-	}
-	// A server before 0.7.0 keeps this meta. As part of a login, the empty value would make the audit
-	// log say that the new user has left an impersonation.
-	save.changes = nil
-	if err := r.sendSave(ctx, save, metaOption([]any{actingAsMeta, ""})); !isDiskFull(err) {
-		return err
-	}
-	return nil
+	return r.store.explainLogout(ctx, save.id, replacedByLogin)
 }
 
-// metaChangesOf returns the meta for a save that changes the user under the same id. It empties the
-// label of the login which ends, because a server before 0.7.0 would keep it.
-func (d *DropIn[K]) metaChangesOf(save *pendingSave) []any {
-	next := d.metaOfLogin(save.fields, save.user, save.actingAs)
-	var previous loginMeta
-	if next.label == "" && save.base.user != "" {
-		previous.label = d.labelIn(save.base.fields)
-	}
-	return previous.changesTo(next)
+// metaOfSave returns the meta for a save that changes the user under the same id. The server empties
+// that of a login which ends.
+func (d *DropIn[K]) metaOfSave(save *pendingSave) []any {
+	return loginMeta{}.changesTo(d.metaOfLogin(save.fields, save.user, save.actingAs))
 }
 
 // create stores a session under an id that the request has not read. If the request has known other
@@ -205,14 +187,14 @@ func (r *dropInRequest[K]) create(ctx context.Context, save *pendingSave) error 
 	_, hasUserField := save.changes[d.options.UserKey]
 	if !hasUserField || save.user == "" {
 		save.user = ""
-		return r.sendSave(ctx, save, optional{"SEEN", 1})
+		return r.sendSave(ctx, save, "SEEN", 1)
 	}
 	_, save.actingAs, _ = d.identify(fields) // Another request may have entered or left meanwhile.
 	err := r.sendSave(ctx, save, r.userOption(save.user, r.metaOfNewSession(save)), r.authAgeOption(save.user))
-	if save.isStored {
-		r.explainDestroyed(ctx, save.user)
+	if !save.isStored {
+		return err
 	}
-	return err
+	return r.explainDestroyed(ctx, save.user)
 }
 
 // metaOfNewSession returns the meta for a user's save under a new id. A renewal keeps the label, and
@@ -233,7 +215,7 @@ func (r *dropInRequest[K]) metaOfNewSession(save *pendingSave) []any {
 
 // explainDestroyed tells the history that the logins which the request has destroyed were no
 // logouts, now that a new session of this user has taken their place.
-func (r *dropInRequest[K]) explainDestroyed(ctx context.Context, user string) {
+func (r *dropInRequest[K]) explainDestroyed(ctx context.Context, user string) error {
 	for _, session := range r.sessions {
 		if session.destroyedID == "" {
 			continue
@@ -242,9 +224,12 @@ func (r *dropInRequest[K]) explainDestroyed(ctx context.Context, user string) {
 		if session.user == user {
 			detail = replacedByRenewal
 		}
-		r.store.explainLogout(ctx, session.destroyedID, detail)
+		if err := r.store.explainLogout(ctx, session.destroyedID, detail); err != nil {
+			return err
+		}
 		session.destroyedID = ""
 	}
+	return nil
 }
 
 // undoesLogout reports whether a new session would continue a login that something else has ended.
@@ -283,11 +268,11 @@ func (d *DropIn[K]) applyConcurrentChanges(fields Fields, save *pendingSave, pre
 	fields.apply(previous.updates)
 }
 
-// userOption returns the options of SESSION.SAVE that set the user, or for "" remove her. They
-// also set the names and values in meta.
+// userOption returns the options of SESSION.SAVE that set the user, with the names and values in
+// meta. For "", they remove her.
 func (r *dropInRequest[K]) userOption(user string, meta []any) []any {
 	if user == "" {
-		return []any{"LOGOUT", metaOption(meta)}
+		return []any{"LOGOUT"}
 	}
 	return []any{"USER", user, metaOption(append(meta, r.store.deviceMeta(r.httpRequest)...))}
 }

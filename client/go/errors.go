@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -66,6 +67,18 @@ func isRefusal(err error) bool {
 	return publicErrors[reply.code] != nil || hasCode(err, "EXISTS", "USERMISMATCH", "QUOTA", "TOOBIG")
 }
 
+// unsupportedReply matches the errors of a Cloakroom server that lacks a command or an option, or
+// whose cluster has such a node. If only some shards fail, a PARTIAL quotes their error. Unlike
+// Redis, Cloakroom redacts the arguments of an unknown session command.
+var unsupportedReply = regexp.MustCompile(`^(PARTIAL [^:]*: )?ERR ` +
+	`(unknown option|unknown command .*with: \(redacted\)|.* version 0\.[1-7]\.0 on all nodes)`)
+
+// isUnsupported reports whether the server lacks a command or an option that this package needs.
+func isUnsupported(err error) bool {
+	reply, ok := errors.AsType[serverError](err)
+	return ok && unsupportedReply.MatchString(reply.code+" "+reply.detail)
+}
+
 // commandError converts the error that go-redis has returned for a command.
 func commandError(command string, err error) error {
 	reply, isReply := errors.AsType[redis.Error](err)
@@ -73,10 +86,12 @@ func commandError(command string, err error) error {
 		return fmt.Errorf("cloakroom: %s: %w", command, err)
 	}
 	code, detail, _ := strings.Cut(reply.Error(), " ")
-	if strings.HasPrefix(detail, "unknown command") {
-		detail = command + " is unknown: this is not a Cloakroom server, or one older than 0.5.0"
-	}
-	if code == "NOPERM" {
+	switch {
+	case unsupportedReply.MatchString(reply.Error()):
+		detail += ". This needs Cloakroom 0.7.0 or later on all nodes"
+	case strings.HasPrefix(detail, "unknown command"):
+		detail = command + " is unknown: this is not a Cloakroom server"
+	case code == "NOPERM":
 		detail += ". The account needs +" + strings.ToLower(command)
 	}
 	return serverError{code: code, detail: detail}

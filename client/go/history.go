@@ -5,6 +5,7 @@ package cloakroom
 import (
 	"cmp"
 	"context"
+	"time"
 )
 
 // reasonKey is the context key of WithReason.
@@ -12,15 +13,15 @@ type reasonKey struct{}
 
 // WithReason returns a context with which the calls that end devices give this reason, such as
 // "password changed". It becomes the [Device.Detail] in the history, and enters the audit log.
-// Only its first 200 bytes count, and a server before 0.7.0 ends the devices without it.
+// Only its first 200 bytes count.
 func WithReason(ctx context.Context, reason string) context.Context {
 	return context.WithValue(ctx, reasonKey{}, reason)
 }
 
 // reasonOption returns the option REASON, with the context's reason or else the usual one.
-func reasonOption(ctx context.Context, usual string) optional {
+func reasonOption(ctx context.Context, usual string) []any {
 	given, _ := ctx.Value(reasonKey{}).(string)
-	return optional{"REASON", cmp.Or(shortened(given), usual)}
+	return []any{"REASON", cmp.Or(shortened(given), usual)}
 }
 
 // The details of logouts that no user has asked for.
@@ -29,16 +30,23 @@ const (
 	replacedByLogin   = "replaced by a login"
 )
 
+// explainPause is how long an account that may not run SESSION.EXPLAIN goes without trying it.
+const explainPause = time.Minute
+
 // explainLogout adds a detail to the history record of the login that has just ended under id.
-// Errors are ignored, because only that detail is lost.
-func (s *Store) explainLogout(ctx context.Context, id, detail string) {
-	if !s.explain.isWorthTrying() {
-		return
+// It fails only if the server lacks the command. Any other error costs only that detail.
+func (s *Store) explainLogout(ctx context.Context, id, detail string) error {
+	if deniedAt := s.explainDeniedAt.Load(); deniedAt != nil && time.Since(*deniedAt) < explainPause {
+		return nil
 	}
 	_, err := s.call(ctx, "SESSION.EXPLAIN", id, detail, "NS", s.namespace)
-	if hasCode(err, "ERR", "NOPERM") {
-		s.explain.noteMissing()
+	if isUnsupported(err) {
+		return err
 	}
+	if hasCode(err, "NOPERM") {
+		s.explainDeniedAt.Store(new(time.Now()))
+	}
+	return nil
 }
 
 // WhyEnded returns the ended login of the request's cookie, or nil. The policy must have a history.

@@ -88,7 +88,7 @@ func TestImpersonationEndsTheGracePeriodOfAnEarlierID(t *testing.T) {
 	})
 }
 
-// A server before 0.7.0 keeps the meta when a package of 0.6.0 removes the user.
+// A stored anonymous session may still have the meta of its last login.
 func TestMetaOfAnEarlierLoginDoesNotReachTheNext(t *testing.T) {
 	site := start(t, cloakroom.Options{})
 	cookie := &http.Cookie{Name: "session", Value: "an-id-of-at-least-22-letters"}

@@ -143,27 +143,14 @@ func (s *Store) endsIn(ctx context.Context, id string) (time.Duration, error) {
 	if id == "" {
 		return 0, nil
 	}
-	options := []any{"NODATA", "NOTOUCH", noReuse}
-	asksForTTL := s.withTTL.isWorthTrying()
-	if asksForTTL {
-		options = append(options, optional{"WITHTTL"})
-	}
-	reply, err := s.call(ctx, "SESSION.GET", id, options, "NS", s.namespace)
+	reply, err := s.call(ctx, "SESSION.GET", id, "NODATA", "NOTOUCH", noReuse, "WITHTTL", "NS", s.namespace)
 	if hasCode(err, "REPLACED") {
 		return 0, nil
 	}
 	if reply == nil {
 		return 0, err
 	}
-	session := asMap(reply)
-	if ttl, ok := session["ttl"]; ok {
-		return time.Duration(asInt(ttl)) * time.Millisecond, nil
-	}
-	if asksForTTL {
-		s.withTTL.noteMissing()
-	}
-	// The session lives, even if the local clock is ahead of its deadline.
-	return max(time.Until(asTime(session["deadline"])), time.Millisecond), nil
+	return time.Duration(asInt(asMap(reply)["ttl"])) * time.Millisecond, nil
 }
 
 // extendCookie lets the response send the cookie again, if that is due. It ignores a failure,

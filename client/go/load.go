@@ -20,7 +20,7 @@ const gracePeriod = 10 * time.Second
 //   - SESSION.ROTATE refuses to repeat a rotation. Without the option, the same old and new id
 //     succeed again, and store nothing. A duplicate login needs the refusal to learn that it is the
 //     second. A command that is resent after a lost reply needs the success, and so omits the option.
-var noReuse any = optional{"NOREUSE"}
+const noReuse optional = "NOREUSE"
 
 // idStatus tells what the server knows about an id.
 type idStatus int
@@ -101,8 +101,7 @@ func (s *Session) readOrMigrate(ctx context.Context, id string) (lookup, error) 
 // read looks an id up. With NOGRACE, a superseded id opens no session: see the rule "a renewal
 // hides new data". With an empty DEVICE, neither does the id of a session that is bound to a device.
 func (m *Manager) read(ctx context.Context, id string, options ...any) (lookup, error) {
-	reply, err := m.call(ctx, "SESSION.GET", id, "JOINED", "DEVICE", "", optional{"NOGRACE"}, options,
-		"NS", m.namespace)
+	reply, err := m.call(ctx, "SESSION.GET", id, "JOINED", "DEVICE", "", "NOGRACE", options, "NS", m.namespace)
 	if hasCode(err, "REPLACED", "WRONGDEVICE") {
 		return lookup{status: idRefused, replacedAgo: replacedAgo(err)}, nil
 	}
@@ -112,11 +111,7 @@ func (m *Manager) read(ctx context.Context, id string, options ...any) (lookup, 
 	if reply == nil {
 		return lookup{status: idUnknown}, nil
 	}
-	session := parseSession(id, reply)
-	if isMarkedSuperseded(id, session.fields) {
-		return lookup{status: idRefused}, nil
-	}
-	return lookup{status: idCurrent, session: session}, nil
+	return lookup{status: idCurrent, session: parseSession(id, reply)}, nil
 }
 
 // parseSession reads the reply to SESSION.GET with JOINED. Its items are the user, the version, the
@@ -185,9 +180,9 @@ func (s *Session) cookieWasReplaced(ctx context.Context) (bool, error) {
 
 // followLogin returns the full reply to SESSION.GET for the request's login, even if another
 // request has renewed its id. If that login has ended, it returns ErrNoSession.
-func (s *Session) followLogin(ctx context.Context, option any) (map[any]any, error) {
+func (s *Session) followLogin(ctx context.Context, options ...any) (map[any]any, error) {
 	invariant(s.user != "", "only a user's session is followed")
-	reply, err := s.manager.call(ctx, "SESSION.GET", s.id, "NOTOUCH", "FOLLOW", option,
+	reply, err := s.manager.call(ctx, "SESSION.GET", s.id, "NOTOUCH", "FOLLOW", options,
 		"NS", s.manager.namespace)
 	if err != nil {
 		return nil, err

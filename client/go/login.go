@@ -276,7 +276,7 @@ func (s *Session) classifyPrevious(ctx context.Context, user string) (previousKi
 	if s.user == "" {
 		return previousAnonymous, nil, nil
 	}
-	latest, err := s.followLogin(ctx, optional{"SEEN", s.version})
+	latest, err := s.followLogin(ctx, "SEEN", s.version)
 	hasEnded := errors.Is(err, ErrNoSession)
 	switch {
 	case err != nil && !hasEnded:
@@ -328,10 +328,10 @@ func (s *Session) replaceOtherUser(ctx context.Context, l *login) error {
 // endPreviousSession ends the user's session that the request had before its login.
 func (s *Session) endPreviousSession(ctx context.Context, id string) error {
 	hasEnded, err := s.manager.destroy(ctx, id)
-	if hasEnded {
-		s.manager.explainLogout(ctx, id, replacedByLogin)
+	if !hasEnded {
+		return err
 	}
-	return err
+	return s.manager.explainLogout(ctx, id, replacedByLogin)
 }
 
 // putLogin creates the login's session under a random id, with a copy of values. With NX, a

@@ -72,8 +72,7 @@ func (s *Session) RemoveUser(ctx context.Context) error {
 	if err := s.manager.deleteOldKey(ctx, s.id); err != nil {
 		return err
 	}
-	version, err := s.writeChanges(ctx, "LOGOUT", "IDLE", s.lifetime().cookieSeconds(), "ABS", secondsMax,
-		metaOption(s.changesTo(loginMeta{}))) // A server before 0.7.0 would keep that meta.
+	version, err := s.writeChanges(ctx, "LOGOUT", "IDLE", s.lifetime().cookieSeconds(), "ABS", secondsMax)
 	if errors.Is(err, ErrNoSession) {
 		return s.finishRefusedRemoval(ctx)
 	}

@@ -84,9 +84,7 @@ func (s *Session) write(ctx context.Context, command string, private Fields, opt
 	invariant(s.id != "", "a write needs a stored session")
 	changes := maps.Clone(s.changes)
 	maps.Copy(changes, private)
-	args := []any{
-		command, s.id, options, changes.options(), optional{"SEEN", s.version}, "NS", s.manager.namespace,
-	}
+	args := []any{command, s.id, options, changes.options(), "SEEN", s.version, "NS", s.manager.namespace}
 	reply, err := s.manager.call(ctx, args...)
 	if s.user == "" && hasCode(err, "VERCONFLICT") {
 		// RemoveUser has logged this session out, and the server now accepts only writes that prove

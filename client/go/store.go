@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -23,8 +24,7 @@ type Store struct {
 	// encode returns the field for a value that UpdateAllDevices sets.
 	encode func(key string, value any) (string, error)
 
-	explain newFeature // SESSION.EXPLAIN
-	withTTL newFeature // the option WITHTTL
+	explainDeniedAt atomic.Pointer[time.Time] // when the account was last refused SESSION.EXPLAIN
 }
 
 // mustBeValid panics if a required option is missing.
@@ -65,8 +65,8 @@ type storedSession struct {
 	isExtensionDue bool // in a drop-in store: whether a save would have extended it when it was read
 }
 
-// isImpersonated reports whether the session's owner acts as another user. A server before 0.7.0
-// may keep the meta for that after a logout.
+// isImpersonated reports whether the session's owner acts as another user. An anonymous session
+// may still have the meta of an impersonation that has ended.
 func (s *storedSession) isImpersonated() bool {
 	return s.user != "" && s.actingAs != ""
 }
@@ -119,12 +119,12 @@ func (s *Store) BeginLogin(ctx context.Context) {
 // everywhere. When the first request stores its login, the server sees from AUTHAGE that it began
 // before the revocation, and refuses. A request that has itself revoked the user's sessions may log
 // in afterwards, so its age counts from then.
-func (r *requestState) authAgeOption(user string) optional {
+func (r *requestState) authAgeOption(user string) []any {
 	since := r.began
 	if revokedAt := r.revokedAt[user]; revokedAt.After(since) {
 		since = revokedAt
 	}
-	return optional{"AUTHAGE", loginAge{since: since}}
+	return []any{"AUTHAGE", loginAge{since: since}}
 }
 
 // loginAge is the argument of AUTHAGE. It is computed when go-redis writes it to a connection, so
