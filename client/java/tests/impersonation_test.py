@@ -42,7 +42,7 @@ class Cases:
         stored = self.stored(browser)
         return stored["user"].decode(), named(stored["meta"]).get("acting_as", b"").decode()
 
-    def as_with_0_6_0(self, browser: Browser) -> Browser:
+    def stored_as_hers(self, browser: Browser) -> Browser:
         """Stores the impersonation as a login of the customer."""
         fields = self.stored(browser)["fields"]
         self.place.call("SESSION.SAVE", NAMESPACE, id_of(browser), "REPLACE", "USER", self.customer,
@@ -120,21 +120,21 @@ class Cases:
             browser.status("/sign-out")
             self.assertEqual((copy.user, restarted(customer).user), (None, self.customer))
 
-    def test_impersonation_of_0_6_0_passes_to_the_employee(self) -> None:
-        browser = self.as_with_0_6_0(self.acting())
+    def test_impersonation_stored_as_hers_passes_to_the_employee(self) -> None:
+        browser = self.stored_as_hers(self.acting())
         browser.get("/set", key="cart", value="4")
         self.assertEqual(browser.user, self.customer)
         self.assertEqual(self.owner(browser), (self.name, self.customer))
 
-    def test_impersonation_of_0_6_0_has_no_way_back_after_his_revocation(self) -> None:
+    def test_impersonation_stored_as_hers_has_no_way_back_after_his_revocation(self) -> None:
         for path in self.LEAVE, "/me":
-            browser = self.as_with_0_6_0(self.acting())
+            browser = self.stored_as_hers(self.acting())
             self.place.call("SESSION.REVOKE", NAMESPACE, self.name, "ALL")
             self.place.call("BLPOP", "nothing", "0.01")
             browser.status(path)
             self.assertIsNone(browser.user, path)
 
-    def test_meta_follows_a_worker_of_0_6_0_that_has_left(self) -> None:
+    def test_meta_of_an_impersonation_that_has_ended_is_emptied(self) -> None:
         browser = self.signed_in(self.name)
         context = named(self.stored(browser)["fields"])[CONTEXT]
         self.place.call("SESSION.SET", id_of(self.enter(browser)), "DEL", 1, "impersonator",
@@ -214,12 +214,6 @@ class OwnCode(Cases, ShopCase):
         browser = self.signed_in(self.name)
         calls(browser, ["invalidate"], ["set", "impersonator", self.name], ["login", self.customer])
         self.assertEqual(self.owner(browser), (self.name, self.customer))
-
-    def test_logout_at_a_worker_of_0_6_0_leaves_no_way_back(self) -> None:
-        browser = self.acting()
-        self.place.call("SESSION.SET", id_of(browser), "DEL", 1, CONTEXT, "LOGOUT")
-        browser.get(self.LEAVE)
-        self.assertIsNone(browser.user)
 
     def test_update_of_all_sessions_refuses_the_attribute(self) -> None:
         error, = calls(Browser(self.app), ["UpdateAll", self.name, {"impersonator": "bob"}])

@@ -110,14 +110,6 @@ class Passive(ShopCase):
         calls(Browser(self.app), ["IntervalOfOthers", self.name, 500])
         self.assertAlmostEqual(browser.get("/ends")["seconds"], 500, delta=100)
 
-    def test_older_server_extends_at_the_read_and_rejects_one_command(self) -> None:
-        browser = self.login(self.other_app("jedis"))
-        browser.app.tap.unknown_option = b"WITHTTL"
-        before = self.deadline(browser)
-        self.assertEqual([len(self.sent_by(browser, "/me")) for _ in range(2)], [2, 1])
-        self.assertGreater(self.deadline(browser), before + 10)
-        self.assertAlmostEqual(browser.get("/ends")["seconds"], 14 * 86400, delta=100)
-
 
 class History(ShopCase):
     def setUp(self) -> None:

@@ -53,11 +53,11 @@ class Cases:
         self.assertEqual(sign_in(browser, self.name, f"&{COOKIE}=on"), "/")
         return browser
 
-    def without_commands(self, error: bytes = b"-NOPERM no\r\n") -> AbstractContextManager[None]:
-        return self.app.tap.calling(dict.fromkeys(COMMANDS, error).get)
+    def without_commands(self) -> AbstractContextManager[None]:
+        return self.app.tap.calling(dict.fromkeys(COMMANDS, b"-NOPERM no\r\n").get)
 
     def unlinked(self) -> Browser:
-        """A browser with the cookie that Spring issues by itself, as with version 0.5.0."""
+        """A browser with the cookie that Spring issues by itself."""
         with self.without_commands():
             browser = self.remembered()
         self.place.call("SESSION.DESTROY", id_of(browser))
@@ -197,15 +197,21 @@ class Cases:
         browser.get("/end-others")
         self.assertEqual([restarted(each).user for each in (browser, other)], [self.name, None])
 
-    def test_cookies_work_with_an_older_server_and_with_springs_own_classes(self) -> None:
+    def test_cookies_work_with_a_restricted_account_and_with_springs_own_classes(self) -> None:
         browser = self.remembered()
         browser = restarted(browser, self.other_app(self.client, "usual"))
         self.assertEqual(browser.user, self.name)
         browser = restarted(browser, self.app)
-        error = b"-ERR unknown command 'SESSION.X', with args beginning with: \r\n"
-        with self.without_commands(error):
+        with self.without_commands():
             self.assertEqual(browser.user, self.name)
             self.assertEqual(browser.status("/sign-out"), 302)
+
+    def test_failed_login_ends_the_own_secret_without_permission_to_forget(self) -> None:
+        browser = self.remembered()
+        copy = restarted(browser)
+        with self.app.tap.calling({b"SESSION.FORGET": b"-NOPERM no\r\n"}.get):
+            sign_in(browser, self.name, password="wrong")
+        self.assertEqual((copy.user, browser.user), (None, self.name))
 
     def test_error_of_the_store_is_no_dead_cookie(self) -> None:
         for error, status in (b"ERR", 500), (b"OOM", 200), (b"QUOTA", 200):

@@ -54,7 +54,7 @@ class Security(ShopCase):
 
     def test_expire_now_is_not_undone_by_a_concurrent_request(self) -> None:
         browser = self.login()
-        # Version 0.4.0 stores sessions without a digest.
+        # A stored session may lack the digest.
         self.place.call("SESSION.SET", id_of(browser), "DEL", 1, ".digest")
         with browser.slow("/calls", calls='[["wait"], ["role", "ADMIN"], ["renew"]]'):
             calls(Browser(self.app), ["ExpireAll", self.name])

@@ -146,15 +146,33 @@ class Resets(ShopCase):
             self.login()
         self.assertGreater(ages[1], ages[0] + 5)
 
-    def test_login_works_without_the_authage_option_and_the_time_command(self) -> None:
-        def as_old_server(name: bytes) -> bytes | None:
-            if b"AUTHAGE" in self.app.tap.last[name]:
-                return b"-ERR unknown option 'AUTHAGE'\r\n"
-            return b"-NOPERM no permission for 'time'\r\n" if name == b"TIME" else None
 
-        with self.app.tap.calling(as_old_server):
-            self.assertEqual(self.login().user, self.name)
-        self.assertIn(b"AUTHAT", self.app.tap.last[b"SESSION.ROTATE"])
+class Unsupported(ShopCase):
+    NEEDS = ". This needs Cloakroom 0.7.0 or later on all nodes"
+
+    def test_error_names_the_version_and_its_command_is_not_repeated(self) -> None:
+        for app in self.app, self.other_app("jedis"):
+            browser = self.login(app)
+            for reply in (
+                    "ERR unknown option 'REASON', must be one of: ALL",
+                    "ERR unknown command 'SESSION.REVOKE', with args beginning with: (redacted)",
+                    "ERR wrong number of arguments for 'session.revoke' command",
+                    "ERR REASON needs version 0.7.0 on all nodes: upgrade 127.0.0.1:7001",
+                    "PARTIAL Some shards have answered, but shard 1 replied: ERR unknown option"):
+                # A second attempt would reach the server, and succeed.
+                once, logged = {b"SESSION.REVOKE": f"-{reply}\r\n".encode()}, len(app.log())
+                with app.tap.calling(lambda name: once.pop(name, None)):
+                    self.assertEqual(browser.status("/end-others"), 500, reply)
+                app.wait_for_log(re.escape(reply + self.NEEDS), logged)
+
+    def test_startup_fails_if_the_server_lacks_an_option_of_reads(self) -> None:
+        tap = self.app.tap
+
+        def reject(name: bytes) -> bytes | None:
+            return b"-ERR unknown option 'WITHTTL'\r\n" if b"WITHTTL" in tap.last[name] else None
+
+        with tap.calling(reject), self.assertRaisesRegex(Unexpected, self.NEEDS):
+            start(tap.port).close()
 
 
 class ClusterMode(unittest.TestCase):

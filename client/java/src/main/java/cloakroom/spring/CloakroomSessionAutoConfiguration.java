@@ -77,11 +77,14 @@ public final class CloakroomSessionAutoConfiguration {
     checkServer();
   }
 
-  /** Checks the server at startup. An outage is only logged, as it may end before any request. */
+  /**
+   * Checks the server at startup, with an option that each read needs. An outage is only logged, as
+   * it may end before any request.
+   */
   private void checkServer() {
     try {
-      records.commands().inNamespace("LOAD", "startup-check");
-      Compat.checkListingCommands(records.commands(), LOG);
+      records.commands().inNamespace("LOAD", "startup-check", "WITHTTL");
+      Permissions.checkListingCommands(records.commands(), LOG);
     } catch (UnsupportedOperationException error) {
       throw new IllegalStateException(factory.getClass().getName() + " cannot send Cloakroom's "
           + "commands: add a factory of Lettuce or Jedis with "
@@ -89,8 +92,8 @@ public final class CloakroomSessionAutoConfiguration {
     } catch (DataAccessException error) {
       String reason = Commands.messageOf(error);
       if (Set.of("ERR", "NOPERM", "NOAUTH", "WRONGPASS").contains(Commands.codeOf(error))) {
-        throw new IllegalStateException("cloakroom.session.namespace needs Cloakroom 0.4.0 or "
-            + "later, and an account with +@session ns:" + properties.namespace()
+        throw new IllegalStateException("cloakroom.session.namespace needs a Cloakroom server, "
+            + "and an account with +@session ns:" + properties.namespace()
             + ". The check has failed with: " + reason);
       }
       LOG.warn("Cannot reach Cloakroom yet with " + factory.getClass().getName() + ": " + reason);

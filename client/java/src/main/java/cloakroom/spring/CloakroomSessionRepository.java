@@ -65,7 +65,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
       return;
     }
     Assert.isTrue(stub.getAttributeNames().equals(Set.of(PRINCIPAL_NAME_INDEX_NAME)),
-        "A stub can only be expired or deleted. Saving it " + Compat.NEEDS_UPDATE);
+        "A stub can only be expired or deleted. Saving it " + Permissions.NEEDS_UPDATE);
   }
 
   /**

@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import java.util.regex.Pattern;
 import org.springframework.core.NestedExceptionUtils;
 import org.springframework.dao.InvalidDataAccessApiUsageException;
 import org.springframework.dao.support.DataAccessUtils;
@@ -30,6 +31,14 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   private static final Set<String> TEMPORARY_ERRORS =
       Set.of("TRYAGAIN", "PARTIAL", "UNCERTAIN", "CLUSTERDOWN");
 
+  /**
+   * The errors of a Cloakroom server that lacks a command or an option, or whose cluster has such a
+   * node. If only some shards fail, a PARTIAL quotes their error.
+   */
+  private static final Pattern UNSUPPORTED = Pattern.compile("(PARTIAL [^:]*: )?ERR ("
+      + "unknown option|unknown command .*with: \\(redacted\\)|wrong number of arguments"
+      + "|.* version 0\\.[1-7]\\.0 on all nodes)");
+
   private static final Duration RETRY_FOR = Duration.ofSeconds(3);
   private static final Duration RETRY_AFTER = Duration.ofMillis(50);
 
@@ -45,6 +54,11 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   /** The first word of the message, which is the code of an error reply. */
   static String codeOf(RuntimeException error) {
     return messageOf(error).split(" ", 2)[0];
+  }
+
+  /** Whether the server lacks a command or an option that this package needs. */
+  static boolean isUnsupported(RuntimeException error) {
+    return UNSUPPORTED.matcher(messageOf(error)).lookingAt();
   }
 
   /** Detects Jedis by class name, because it may be missing from the classpath. */
@@ -70,15 +84,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   private Reply send(String name, int keyIndex, List<Object> nestedArgs) {
     List<Object> args = new ArrayList<>();
     addFlattened(args, nestedArgs);
-    try {
-      return sendWithRetries(name, keyIndex, args);
-    } catch (RuntimeException error) {
-      if (!Compat.rejectsAuthAge(error, args)) {
-        throw error;
-      }
-      Compat.replaceAuthAge(args, factory);
-      return sendWithRetries(name, keyIndex, args);
-    }
+    return sendWithRetries(name, keyIndex, args);
   }
 
   /**
@@ -98,7 +104,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
       } catch (RuntimeException error) {
         boolean isOutOfTime = System.nanoTime() - beganNanos > RETRY_FOR.toNanos();
         if (isOutOfTime || !isWorthRetrying(error, attempt)) {
-          throw withoutTokens(DataAccessUtils.translateIfNecessary(error, factory), name, args);
+          throw forCaller(DataAccessUtils.translateIfNecessary(error, factory), name, args);
         }
         LockSupport.parkNanos(RETRY_AFTER.toNanos());
       }
@@ -108,7 +114,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   private static boolean isWorthRetrying(RuntimeException error, int attempt) {
     // A client may notice that its server has restarted only when it sends the next command.
     boolean isReset = NestedExceptionUtils.getRootCause(error) instanceof SocketException;
-    boolean isTemporary = TEMPORARY_ERRORS.contains(codeOf(error)) && !Compat.rejectsOption(error);
+    boolean isTemporary = TEMPORARY_ERRORS.contains(codeOf(error)) && !isUnsupported(error);
     return (isReset && attempt == 1) || isTemporary;
   }
 
@@ -122,19 +128,22 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   }
 
   /**
-   * Replaces an error that quotes its command, along with its causes, to hide session tokens.
-   * Servers other than Cloakroom echo the arguments of an unknown session command.
+   * Says what to do about a server that lacks the command, and hides session tokens. Servers other
+   * than Cloakroom echo the arguments of an unknown session command. An error whose message changes
+   * is replaced along with its causes.
    */
-  private static RuntimeException withoutTokens(
+  private static RuntimeException forCaller(
       RuntimeException error, String name, List<Object> args) {
     String reply = messageOf(error);
-    String message = reply.split(", with args", 2)[0];
+    String message = isUnsupported(error) ? reply : reply.split(", with args", 2)[0];
     for (byte[] arg : encode(args)) {
       if (arg.length >= Records.TOKEN_LENGTH_MIN) {
         message = message.replace(new String(arg, UTF_8), "(redacted)");
       }
     }
-    if (reply.startsWith("ERR unknown command") && !reply.contains("with: (redacted)")) {
+    if (isUnsupported(error)) {
+      message += ". This needs Cloakroom 0.7.0 or later on all nodes";
+    } else if (reply.startsWith("ERR unknown command")) {
       message = "ERR this is not a Cloakroom server: it has no SESSION." + name
           + ". Connect the session store to cloakroom-server instead of Redis or Valkey";
     }

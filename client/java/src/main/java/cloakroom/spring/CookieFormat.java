@@ -21,7 +21,7 @@ import org.springframework.util.ReflectionUtils;
 
 /**
  * Puts a device's secret into the cookie of one {@code RememberMeServices}. Spring's own classes
- * still accept that cookie, and so do workers with older versions of this package.
+ * still accept that cookie.
  */
 abstract sealed class CookieFormat permits SignedCookies, PersistentCookies {
   // The server's secret is Base64 of a head and the user, followed by a suffix. The head consists

@@ -75,8 +75,8 @@ final class CookieLinker implements RememberedDevices.CookieSource {
       format.rewrite(outgoing, cookie.withoutSecret().issuedNow());
       return;
     }
-    RememberCookie linked = Compat.ifAvailable(() -> withDeviceSecret(cookie, own), () -> {
-      warnOnce(Compat.NEEDS_REMEMBER);
+    RememberCookie linked = Permissions.ifAllowed(() -> withDeviceSecret(cookie, own), () -> {
+      warnOnce(Permissions.NEEDS_REMEMBER);
       return cookie;
     });
     if (linked == null) {
@@ -124,7 +124,7 @@ final class CookieLinker implements RememberedDevices.CookieSource {
     }
   }
 
-  /** A full server of 0.6.0 refuses this. The logout must go on, and usually ends the device. */
+  /** A full server refuses this. The logout must go on, and usually ends the device. */
   private void endOwnSecretIfPossible(RequestState requestState) {
     try {
       devices.endOwnSecret(requestState);
@@ -154,8 +154,8 @@ final class CookieLinker implements RememberedDevices.CookieSource {
     noteSent(requestState, "");
     endSecretOf(request, () -> {
       request.getSession(false); // This reads the request's own session, if nothing else has.
-      if (!hosts.shareCookieOf(requestState)) {
-        Compat.endSecretWithoutKeep(devices, format.secretOf(request));
+      if (!hosts.shareCookieOf(requestState) && requestState.ownsSecret(format.secretOf(request))) {
+        devices.endOwnSecret(requestState);
       }
     });
   }
@@ -167,11 +167,11 @@ final class CookieLinker implements RememberedDevices.CookieSource {
   }
 
   /** Ends the secret of a cookie that the browser loses without a logout. It fails no request. */
-  private void endSecretOf(HttpServletRequest request, Runnable withoutKeep) {
+  private void endSecretOf(HttpServletRequest request, Runnable ifDenied) {
     try {
       String secret = format.secretOf(request);
       if (secret != null) {
-        devices.endSecret(secret, withoutKeep);
+        devices.endSecret(secret, ifDenied);
       }
     } catch (DataAccessException error) {
       RememberMe.LOG.warn("Cannot end the secret of a deleted \"remember me\" cookie: "
@@ -199,7 +199,7 @@ final class CookieLinker implements RememberedDevices.CookieSource {
         || hosts.shareCookieOf(requestState)) {
       return renewUnlinked(requestState);
     }
-    return Compat.ifAvailable(
+    return Permissions.ifAllowed(
         () -> sendWithNewSecret(requestState, cookie), () -> renewUnlinked(requestState));
   }
 

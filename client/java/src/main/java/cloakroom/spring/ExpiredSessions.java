@@ -52,7 +52,7 @@ final class ExpiredSessions {
     return isEnabled ? Map.of(Stored.DIGEST, digestOf(id).getBytes(UTF_8)) : Map.of();
   }
 
-  /** Adds the id's digest to a session that has migrated, or that an older version created. */
+  /** Adds the id's digest to a session that lacks it, such as one that has migrated. */
   void addMissingDigest(Stored read) {
     if (!isEnabled || !read.hasUser()) {
       return;

@@ -3,7 +3,6 @@ package cloakroom.spring;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.util.Base64;
-import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -13,23 +12,18 @@ import java.util.regex.Pattern;
  * at least as long as a UUID.
  */
 record ListedId(String user, String handle) {
-  static final String USER_PATTERN = "(?<user>[\\w-]+)";
-  static final String HANDLE_PATTERN = "(?<handle>[\\w-]{16})";
-
   private static final String PREFIX = "listed-session-of-";
-  private static final List<Pattern> FORMS =
-      List.of(Pattern.compile(PREFIX + USER_PATTERN + HANDLE_PATTERN), Compat.OLD_LISTED_ID);
+  private static final Pattern FORM =
+      Pattern.compile(PREFIX + "(?<user>[\\w-]+)(?<handle>[\\w-]{16})");
 
   /** Parses an id from a listing. Returns null for any other id. */
   static ListedId parse(String id) {
-    for (Pattern form : FORMS) {
-      Matcher parts = form.matcher(id);
-      if (parts.matches() && hasBase64Length(parts.group("user"))) {
-        String user = new String(Base64.getUrlDecoder().decode(parts.group("user")), UTF_8);
-        return new ListedId(Records.userOf(user), parts.group("handle"));
-      }
+    Matcher parts = FORM.matcher(id);
+    if (!parts.matches() || !hasBase64Length(parts.group("user"))) {
+      return null;
     }
-    return null;
+    String user = new String(Base64.getUrlDecoder().decode(parts.group("user")), UTF_8);
+    return new ListedId(Records.userOf(user), parts.group("handle"));
   }
 
   private static boolean hasBase64Length(String text) {

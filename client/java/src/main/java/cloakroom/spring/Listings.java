@@ -149,12 +149,13 @@ final class Listings {
     return session;
   }
 
-  /** Falls back to stubs, with one warning, if SESSION.READ is unavailable. */
+  /** Falls back to stubs, with one warning, if the account may not run SESSION.READ. */
   private <T> T orStubs(Supplier<T> sessions, Supplier<T> stubs) {
-    return Compat.ifAvailable(sessions, () -> {
+    return Permissions.ifAllowed(sessions, () -> {
       boolean hasWarned = hasWarnedOfStubs.getAndSet(true);
       if (!hasWarned) {
-        LOG.warn("Sessions are listed as stubs. Reading their attributes " + Compat.NEEDS_UPDATE);
+        LOG.warn("Sessions are listed as stubs. Reading their attributes "
+            + Permissions.NEEDS_UPDATE);
       }
       return stubs.get();
     });

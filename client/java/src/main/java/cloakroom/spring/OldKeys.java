@@ -8,6 +8,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -116,22 +117,28 @@ record OldKeys(
   }
 
   /**
-   * Marks a session whose old key stays, so that it does not migrate again after it has ended. The
-   * mark is an empty session, which survives FLUSHDB.
+   * Marks a session whose old key stays, so that it does not migrate again after it has ended. There
+   * are two marks: a plain key, which outlasts the eviction of sessions, and an empty session,
+   * which survives FLUSHDB.
    */
   private void markAsMigrated(Records records, Session old) {
     Duration life = STAGE_MAX.plusSeconds(Records.secondsOf(old.getMaxInactiveInterval()));
-    redis.opsForValue().set(Compat.migrationMarkKey(prefix, old.getId()), Stored.digits(1), life);
+    redis.opsForValue().set(markKeyOf(old.getId()), Stored.digits(1), life);
     records.commands().inNamespace("SAVE", markIdOf(old.getId()), "IDLE", Records.secondsOf(life));
   }
 
   private boolean isMarkedAsMigrated(Records records, String id) {
-    boolean hasMarkKey = redis.hasKey(Compat.migrationMarkKey(prefix, id));
+    boolean hasMarkKey = redis.hasKey(markKeyOf(id));
     if (hasMarkKey) {
       return true;
     }
     Reply mark = records.commands().inNamespace("LOAD", markIdOf(id));
     return !mark.isNil();
+  }
+
+  /** This is not the old key, which Spring's own store can write again after a logout. */
+  private String markKeyOf(String id) {
+    return prefix + "moved:" + HexFormat.of().formatHex(Records.sha256(id));
   }
 
   private static String markIdOf(String id) {

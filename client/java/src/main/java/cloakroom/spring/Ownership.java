@@ -44,8 +44,8 @@ record Ownership(Backend backend, CloakroomSession session) {
   }
 
   /**
-   * Whether a save compares the owner even without a new login, because a worker of 0.6.0 may have
-   * entered or left an impersonation. This deserializes no security context.
+   * Whether a save compares the owner even without a new login, because the stored user and meta
+   * may not match the impersonation in the attributes. This deserializes no security context.
    */
   private boolean hasSignOfImpersonation() {
     boolean hasSign = stored().owner().isImpersonating() || attributes().hasSwitchedContext()
@@ -89,8 +89,8 @@ record Ownership(Backend backend, CloakroomSession session) {
   }
 
   /**
-   * Whether the session passes from a customer to the employee who was already acting as her. A
-   * worker of 0.6.0 has stored that impersonation as her login.
+   * Whether the session passes from a customer to the employee who was already acting as her. That
+   * impersonation was stored as her login.
    */
   boolean returnsToImpersonator(Owner next) {
     try {

@@ -18,7 +18,6 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.function.Function;
 import org.springframework.dao.DataAccessException;
 
 /** The sessions of one namespace on the server. It keeps no per-request state. */
@@ -39,10 +38,7 @@ final class Records {
   private static final int TEXT_BYTES_MAX = 200;
 
   private final Commands commands;
-  private final Compat.Option seenOption = new Compat.Option(Duration.ofSeconds(1));
-  private final Compat.Option reasonOption = new Compat.Option(Duration.ZERO);
-  private final Compat.Option ttlOption = new Compat.Option(Duration.ofMinutes(1));
-  private final Compat.BestEffort explanations = new Compat.BestEffort();
+  private final Permissions.BestEffort explanations = new Permissions.BestEffort();
 
   Records(Commands commands) {
     this.commands = commands;
@@ -136,11 +132,11 @@ final class Records {
   }
 
   /**
-   * Looks up an id as a use of its session, but leaves the extension to the caller. A server before
-   * 0.7.0 extends the session at once. A replaced id does not count as reuse.
+   * Looks up an id as a use of its session, but leaves the extension to the caller. A replaced id
+   * does not count as reuse.
    */
   Lookup lookUpForUse(String id) {
-    return ttlOption.send(List.of("NOEXTEND", "WITHTTL"), options -> get(id, options));
+    return get(id, List.of("NOEXTEND", "WITHTTL"));
   }
 
   /** Looks up an id without extending its session. */
@@ -171,14 +167,13 @@ final class Records {
 
   /** Returns the time until the session of an id ends, or null. This extends nothing. */
   Duration timeLeft(String id) {
-    Map<String, Reply> named = ttlOption.send(List.of("WITHTTL"),
-        option -> getUnlessReplaced(id, "NOTOUCH", "FIELDS", 1, Stored.PENDING, option));
+    Map<String, Reply> named =
+        getUnlessReplaced(id, "NOTOUCH", "FIELDS", 1, Stored.PENDING, "WITHTTL");
     if (named.isEmpty()) {
       return null;
     }
     long nowMs = System.currentTimeMillis();
-    long ttlMs = named.containsKey("ttl")
-        ? named.get("ttl").number() : named.get("deadline").number() - nowMs;
+    long ttlMs = named.get("ttl").number();
     Reply pending = named.get("fields").map().get(Stored.PENDING);
     long pendingMs = pending == null ? ttlMs : Long.parseLong(pending.text()) - nowMs;
     return pendingMs <= 0 ? null : Duration.ofMillis(Math.min(ttlMs, pendingMs));
@@ -229,8 +224,7 @@ final class Records {
 
   /** Reads a session again. Returns null if it has ended, or if its id or user has changed. */
   Reread reread(Stored read) {
-    Map<String, Reply> named =
-        withSeen(read.version(), seen -> getUnlessReplaced(read.id(), "NOTOUCH", seen));
+    Map<String, Reply> named = getUnlessReplaced(read.id(), "NOTOUCH", seen(read));
     Stored latest = liveSessionOf(read.id(), named);
     boolean isSameSession = latest != null
         && latest.handle().equals(read.handle()) && latest.user().equals(read.user());
@@ -270,11 +264,11 @@ final class Records {
   }
 
   /**
-   * Gives a command the option {@code SEEN version}. With it, a write skips the fields that
-   * SESSION.UPDATE has changed after that version, and a read names them.
+   * Builds the option SEEN. With it, a write skips the fields that SESSION.UPDATE has changed since
+   * the session was read, and a read names them.
    */
-  <T> T withSeen(long version, Function<List<Object>, T> command) {
-    return seenOption.send(List.of("SEEN", version), command);
+  static List<Object> seen(Stored read) {
+    return List.of("SEEN", read.version());
   }
 
   /** Saves a session. Returns its handle, or null if a condition in the options fails. */
@@ -326,7 +320,7 @@ final class Records {
     try {
       return commands.inNamespace("UPDATE", user, options, changing(changes)).number();
     } catch (DataAccessException error) {
-      throw Compat.explainUpdateError(error);
+      throw Permissions.explainUpdateError(error);
     }
   }
 
@@ -350,10 +344,9 @@ final class Records {
     return commands.inNamespace("REVOKE", user, options).number();
   }
 
-  /** Revokes with a reason for the history. A server before 0.7.0 revokes without it. */
+  /** Revokes with a reason for the history. */
   long revokeFor(String reason, String user, Object... options) {
-    return reasonOption.send(
-        List.of("REASON", shortened(reason)), option -> revoke(user, List.of(options), option));
+    return revoke(user, List.of(options), "REASON", shortened(reason));
   }
 
   /** Tells the history why the store has just logged out the session of an id. */

@@ -136,7 +136,7 @@ final class RememberMe implements RememberMeServices {
     if (!cookie.isLinked()) {
       return RememberedLogin.unlinked(context, cookie);
     }
-    return Compat.ifAvailable(
+    return Permissions.ifAllowed(
         () -> prepareLinkedLogin(context, cookie), () -> RememberedLogin.unlinked(context, cookie));
   }
 
@@ -160,7 +160,7 @@ final class RememberMe implements RememberMeServices {
     if (!cookie.isLinked()) {
       return RememberedLogin.shared(context, cookie);
     }
-    return Compat.ifAvailable(() -> {
+    return Permissions.ifAllowed(() -> {
       ListedId device = backend.rememberedDevices().find(namespace, cookie.secret());
       boolean isOurs = namespace.equals(backend.records().commands().namespace());
       if (device == null || (isOurs && wasLoggedOut(device))) {
@@ -173,7 +173,7 @@ final class RememberMe implements RememberMeServices {
 
   /** Whether a device's login was removed through a listing, which its browser has yet to see. */
   private boolean wasLoggedOut(ListedId device) {
-    return Compat.ifAvailable(() -> {
+    return Permissions.ifAllowed(() -> {
       Stored stored = backend.records().read(device, device.toString());
       return stored == null || CloakroomSession.forInspection(backend, stored).hasPendingLogout();
     }, () -> false);

@@ -165,9 +165,9 @@ final class RememberMeSetUp {
   }
 
   private void checkServer() {
-    boolean lacksCommands = Compat.lacksRememberCommands(backend.rememberedDevices());
+    boolean lacksCommands = Permissions.lacksRememberCommands(backend.rememberedDevices());
     if (lacksCommands) {
-      RememberMe.warnOfUnlinkedCookies(Compat.NEEDS_REMEMBER);
+      RememberMe.warnOfUnlinkedCookies(Permissions.NEEDS_REMEMBER);
     }
   }
 }

@@ -87,7 +87,7 @@ final class RememberedDevices {
   void endOwnSecret(RequestState requestState) {
     CloakroomSession own = requestState.ownSession;
     if (own.isLive()) {
-      Compat.ifAvailable(() -> sendRemember(own.stored().id(), 0, List.of()));
+      Permissions.ifAllowed(() -> sendRemember(own.stored().id(), 0, List.of()));
     }
   }
 
@@ -148,23 +148,23 @@ final class RememberedDevices {
 
   /** Ends the device of a secret, even if its session has timed out. */
   void endDevice(String secret) {
-    Compat.ifAvailable(() -> records.commands().inNamespace("FORGET", secret));
+    Permissions.ifAllowed(() -> records.commands().inNamespace("FORGET", secret));
   }
 
   /**
    * Ends a secret, and its device if that has timed out. A running session stays. This works when
    * the server's memory is full.
    *
-   * @param withoutKeep what to do instead if the server is too old for that
+   * @param ifDenied what to do instead if the account may not run SESSION.FORGET
    */
-  void endSecret(String secret, Runnable withoutKeep) {
+  void endSecret(String secret, Runnable ifDenied) {
     try {
       records.commands().inNamespace("FORGET", secret, "KEEP");
     } catch (DataAccessException error) {
-      if (!Compat.rejectsKeep(error)) {
+      if (!Permissions.isDenied(error)) {
         throw error;
       }
-      withoutKeep.run();
+      ifDenied.run();
     }
   }
 
@@ -211,7 +211,7 @@ final class RememberedDevices {
         }
       }
     } catch (DataAccessException error) {
-      if (!Compat.isUnavailable(error)) {
+      if (!Permissions.isDenied(error)) {
         warnOfLostCookie(error);
       }
     }

@@ -269,7 +269,7 @@ final class Write {
       return save(options, ifHandle());
     }
     // SEEN upholds the rule "an update of all sessions stays". Only a user's sessions get updates.
-    return backend.records().withSeen(read.version(), seen -> save(options, ifHandle(), seen));
+    return save(options, ifHandle(), Records.seen(read));
   }
 
   /** Merges the changes, and gives the session its new id in the same command. */
@@ -282,8 +282,7 @@ final class Write {
     }
     changes.putAll(backend.expired().fieldsFor(session.getId()));
     List<Object> options = mergeOptions();
-    return backend.records().withSeen(
-        read.version(), seen -> rotateSession(options, noAbsoluteTimeout(), seen));
+    return rotateSession(options, noAbsoluteTimeout(), Records.seen(read));
   }
 
   /** Gives an anonymous session its user. Spring Security has usually changed the id too. */
@@ -313,7 +312,7 @@ final class Write {
     backend.oldKeys().delete(read.id());
     Reread reread = backend.records().reread(read);
     applyConcurrentChanges(reread);
-    return endLogin(List.of("LOGOUT", Records.counted("META", metaChanges())));
+    return endLogin(List.of("LOGOUT"));
   }
 
   /**
