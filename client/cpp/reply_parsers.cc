@@ -13,6 +13,15 @@ std::string_view StringOf(const redisReply& reply) {
   return reply.str == nullptr ? std::string_view() : std::string_view(reply.str, reply.len);
 }
 
+/// Whether `line` is the error of a Cloakroom server that lacks a command or an option, or whose
+/// cluster has such a node. If only some shards fail, a PARTIAL quotes their error.
+bool IsUnsupported(std::string_view line) {
+  if (!line.starts_with("ERR ") && !line.starts_with("PARTIAL ")) return false;
+  const auto has = [line](std::string_view text) { return line.find(text) != line.npos; };
+  return has("ERR unknown option") || has(" on all nodes: upgrade ") ||
+         (has("ERR unknown command") && line.ends_with("(redacted)"));
+}
+
 Error ReadError(const redisReply& reply) {
   struct ErrorPrefix {
     std::string_view prefix;
@@ -26,9 +35,12 @@ Error ReadError(const redisReply& reply) {
       {"OOM", Code::kNoMemory},
   };
   const std::string_view line = StringOf(reply);
+  if (IsUnsupported(line))
+    return {Code::kVerbatim,
+            std::string(line) + ". This needs Cloakroom 0.7.0 or later on all nodes"};
   // Redis echoes the arguments of an unknown command, including the token, so cut them off.
   // Cloakroom redacts them itself.
-  if (line.starts_with("ERR unknown command 'SESSION.") && !line.ends_with("(redacted)"))
+  if (line.starts_with("ERR unknown command 'SESSION."))
     return {Code::kVerbatim, std::string(line.substr(0, line.find(", with args"))) +
                                  ": this is not a Cloakroom server"};
   const std::string_view prefix = line.substr(0, line.find(' '));

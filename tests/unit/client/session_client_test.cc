@@ -243,6 +243,11 @@ TEST_F(SessionClientTest, ErrorWordsBecomeCodes) {
   EXPECT_EQ(error("ERR unknown command").message, "ERR unknown command");
   EXPECT_EQ(error("ERR unknown command 'SESSION.GET', with args beginning with: 'token' ").message,
             "ERR unknown command 'SESSION.GET': this is not a Cloakroom server");
+  for (const std::string line :
+       {"ERR unknown command 'SESSION.BLOCK', with args beginning with: (redacted)",
+        "ERR unknown option 'FROM', must be one of: NS",
+        "ERR blocks need version 0.4.0 on all nodes: upgrade 127.0.0.1:7001"})
+    EXPECT_EQ(error(line).message, line + ". This needs Cloakroom 0.7.0 or later on all nodes");
 }
 
 // A reply of another shape is an error, never a crash or a session of zeros.
