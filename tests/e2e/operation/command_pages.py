@@ -14,6 +14,7 @@ import servers
 
 REFERENCE = servers.ROOT / "docs" / "commands.md"
 COMPATIBILITY = servers.ROOT / "docs" / "redis-compatibility.md"
+OLDEST_SUPPORTED = (0, 7, 0)
 
 # Cloakroom's own commands: {section: {pattern of names: the page that explains them}}. They are
 # listed here so that the reference does not depend on the installed version of Redis.
@@ -169,12 +170,18 @@ def behavior(described: command_examples.Entry) -> str:
     return f"{notes}| Reply | Meaning |\n|---|---|\n{replies}\n{errors(described)}"
 
 
+def is_recent(version: str) -> bool:
+    """Whether a supported server can lack what this version has added."""
+    return tuple(map(int, version.split()[0].split("."))) > OLDEST_SUPPORTED
+
+
 def versions(described: command_examples.Entry) -> str:
-    """The first version of a command, and of the options that came later."""
-    text = f"Since {described['since']}."
-    for version, options in described.get("later_options", {}).items():
-        text += f" {version} added {', '.join(f'`{option}`' for option in options.split())}."
-    return text
+    """A line with the recent versions that have added the command or its options, if any."""
+    sentences = [f"Since {described['since']}."] if is_recent(described["since"]) else []
+    sentences += [f"{version} added {', '.join(f'`{option}`' for option in options.split())}."
+                  for version, options in described.get("later_options", {}).items()
+                  if is_recent(version)]
+    return " ".join(sentences) + "\n" if sentences else ""
 
 
 def entry(name: str, about: dict[str, Any], page: str) -> str:
@@ -188,7 +195,7 @@ def entry(name: str, about: dict[str, Any], page: str) -> str:
             f"```text\n{syntax.replace(NO_BREAK, ' ')}\n```\n\n"
             f"{behavior(described)}"
             f"```text\n{command_transcripts.shown(described['transcript'])}```\n\n"
-            f"{versions(described)}\nFlags: {flags}. ACL categories: {categories}.\n")
+            f"{versions(described)}Flags: {flags}. ACL categories: {categories}.\n")
 
 
 def own_commands(table: Table, section: str) -> dict[str, str]:
