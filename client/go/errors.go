@@ -69,9 +69,9 @@ func isRefusal(err error) bool {
 
 // unsupportedReply matches the errors of a Cloakroom server that lacks a command or an option, or
 // whose cluster has such a node. If only some shards fail, a PARTIAL quotes their error. Unlike
-// Redis, Cloakroom redacts the arguments of an unknown session command.
+// Redis, Cloakroom quotes no arguments of an unknown session command.
 var unsupportedReply = regexp.MustCompile(`^(PARTIAL [^:]*: )?ERR ` +
-	`(unknown option|unknown command .*with: \(redacted\)|.* version 0\.[1-7]\.0 on all nodes)`)
+	`(unknown option|unknown command .*with: ?(\(redacted\)|$)|.* version 0\.[1-7]\.0 on all nodes)`)
 
 // isUnsupported reports whether the server lacks a command or an option that this package needs.
 func isUnsupported(err error) bool {

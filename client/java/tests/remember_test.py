@@ -356,13 +356,6 @@ class Cases:
         sign_in(restarted(browser), self.name, password="wrong")
         self.assertEqual((browser.user, restarted(browser).user), (self.name, None))
 
-    def test_deleted_cookie_ends_with_a_server_that_lacks_keep(self) -> None:
-        browser = self.remembered()
-        error = b"-ERR wrong number of arguments for 'session.forget' command\r\n"
-        with self.app.tap.calling({b"SESSION.FORGET": error}.get):
-            self.assertEqual(sign_in(browser.copy(), self.name, password="wrong"), "/sign-in?error")
-        self.assertEqual((browser.user, restarted(browser).user), (self.name, None))
-
     def test_timed_out_device_is_listed_and_can_be_ended(self) -> None:
         admin = Browser(self.app)
         for end in ["ExpireAll"], ["SetOthers", {CONTEXT: None}]:

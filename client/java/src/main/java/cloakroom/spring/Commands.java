@@ -33,10 +33,11 @@ record Commands(RedisConnectionFactory factory, String namespace) {
 
   /**
    * The errors of a Cloakroom server that lacks a command or an option, or whose cluster has such a
-   * node. If only some shards fail, a PARTIAL quotes their error.
+   * node. If only some shards fail, a PARTIAL quotes their error. Unlike Redis, Cloakroom quotes
+   * no arguments of an unknown session command.
    */
   private static final Pattern UNSUPPORTED = Pattern.compile("(PARTIAL [^:]*: )?ERR ("
-      + "unknown option|unknown command .*with: \\(redacted\\)|wrong number of arguments"
+      + "unknown option|unknown command .*with: ?(\\(redacted\\)|$)|wrong number of arguments"
       + "|.* version 0\\.[1-7]\\.0 on all nodes)");
 
   private static final Duration RETRY_FOR = Duration.ofSeconds(3);
@@ -128,9 +129,8 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   }
 
   /**
-   * Says what to do about a server that lacks the command, and hides session tokens. Servers other
-   * than Cloakroom echo the arguments of an unknown session command. An error whose message changes
-   * is replaced along with its causes.
+   * Says what to do about a server that lacks the command, and hides session tokens. An error
+   * whose message changes is replaced along with its causes.
    */
   private static RuntimeException forCaller(
       RuntimeException error, String name, List<Object> args) {
