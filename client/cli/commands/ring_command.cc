@@ -139,7 +139,7 @@ Result<void> AddKeys(RingSimulation& simulation, const std::string& name) {
     for (std::string_view rest = lines; !rest.empty();) {
       const std::string_view line = NextLine(rest);
       // Check the file's encoding only on the first key, because later keys may be binary.
-      if (simulation.keys() == 0 && IsWideText(line))
+      if (simulation.keys() == 0 && !EncodingFault(line).empty())
         return Fail(Code::kInvalid, "--keys: {}: {}", name, EncodingFault(line));
       if (const std::string_view key = Trimmed(line); !key.empty()) simulation.Add(key);
     }

@@ -12,6 +12,7 @@
 
 #include "client/cli/incident/line_source.h"
 #include "store/base/format.h"
+#include "store/base/text/text_lines.h"
 
 namespace cloakroom::incident {
 namespace {
@@ -21,8 +22,8 @@ using Warn = FunctionRef<void(const std::string&)>;
 /// Strips the byte order marks and carriage returns that editors add, and the NUL bytes that a
 /// power failure can leave.
 std::string_view WithoutPadding(std::string_view line) {
-  constexpr std::string_view kPadding(" \t\r\0", 4), kMark = "\xEF\xBB\xBF";
-  if (line.starts_with(kMark)) line.remove_prefix(kMark.size());
+  constexpr std::string_view kPadding(" \t\r\0", 4);
+  if (line.starts_with(kByteOrderMark)) line.remove_prefix(kByteOrderMark.size());
   line.remove_prefix(std::min(line.find_first_not_of(kPadding), line.size()));
   return line.substr(0, line.find_last_not_of(kPadding) + 1);
 }

@@ -17,6 +17,7 @@
 #include "redis_compat/command/secret_args.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/resp/inline_args.h"
+#include "store/base/text/text_lines.h"
 #include "store/uv/uv_clock.h"
 
 namespace cloakroom {
@@ -97,7 +98,6 @@ class Shell {
   /// Runs each line of standard input as a command. Stops at the first line that cannot be sent,
   /// because a later EXEC would commit an incomplete transaction.
   Result<int> RunInput() {
-    constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
     std::optional<int> worst;
     std::string line;
     for (size_t number = 1; std::ferror(stdout) == 0 && std::getline(std::cin, line); ++number) {

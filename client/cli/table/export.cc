@@ -14,13 +14,12 @@
 #include "client/cli/table/output_file.h"
 #include "client/cli/table/scans.h"
 #include "store/base/format.h"
+#include "store/base/text/text_lines.h"
 
 namespace cloakroom::tables {
 namespace {
 
 constexpr size_t kCsvColumnsMax = 16'384;  // Excel's column limit
-// Excel needs the byte order mark to recognize a CSV file as UTF-8.
-constexpr std::string_view kCsvStart = "\xEF\xBB\xBF";
 
 /// Whether an import would read `text` back correctly without knowing that the file is a Cloakroom
 /// export.
@@ -35,7 +34,8 @@ struct Sheet {
   bool is_marked = false;
 
   [[nodiscard]] std::string Header(std::span<const std::string_view> first) const {
-    std::string line = fmt::format("{}{}", kCsvStart, fmt::join(first, ","));
+    // Excel needs the byte order mark to recognize a CSV file as UTF-8.
+    std::string line = fmt::format("{}{}", kByteOrderMark, fmt::join(first, ","));
     for (const std::string& field : fields)
       AppendCsvCell(line += ',', EscapeCell(ColumnOfField(field)));
     if (is_marked) AppendCsvCell(line += ',', kExportColumn);

@@ -4,14 +4,6 @@
 #include <cstddef>
 
 namespace cloakroom {
-namespace {
-
-bool LooksLikeUtf32(std::string_view line) {
-  using std::operator""sv;
-  return line.find("\0\0\0"sv) != line.npos && line.find_first_not_of('\0') != line.npos;
-}
-
-}  // namespace
 
 std::string_view NextLine(std::string_view& text) {
   const std::string_view line = text.substr(0, text.find_first_of("\r\n"));
@@ -29,18 +21,10 @@ std::string_view Trimmed(std::string_view line) {
   return line.substr(from, line.find_last_not_of(kBlanks) - from + 1);
 }
 
-bool IsWideText(std::string_view line) {
-  const auto zeros = static_cast<size_t>(std::count(line.begin(), line.end(), '\0'));
-  return line.starts_with("\xFF\xFE") || line.starts_with("\xFE\xFF") || LooksLikeUtf32(line) ||
-         (zeros > 0 && 3 * zeros >= line.size());
-}
-
 std::string_view EncodingFault(std::string_view line) {
-  if (LooksLikeUtf32(line))
-    return "The encoding is UTF-32, or the file is damaged. Save it as UTF-8";
-  if (IsWideText(line)) return "The encoding is UTF-16, or the file is damaged. Save it as UTF-8";
-  if (line.find('\0') == line.npos) return {};
-  return "The line has a zero byte: the file has another encoding than UTF-8, or is damaged";
+  // If the first line of a UTF-16 file is empty, it holds only the byte order mark.
+  if (line.find('\0') == line.npos && !line.starts_with("\xFF\xFE")) return {};
+  return "The file has a zero byte: it is in UTF-16 or UTF-32, or is damaged. Save it as UTF-8";
 }
 
 }  // namespace cloakroom
