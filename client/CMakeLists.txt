@@ -12,7 +12,7 @@ cloakroom_library(cloakroom_tables server ${tables})
 # What is not inlined, the linker takes from the unoptimized rest of the tool.
 target_compile_options(cloakroom_tables PRIVATE ${warm} ${server_options}
                        $<$<CXX_COMPILER_ID:GNU>:-finline-small-functions>)
-target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_server ${CSV})
+target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_server absl::time ${CSV})
 
 # The prompt, the web console and backups.
 include(cli/console/pages.cmake)

@@ -1,13 +1,12 @@
 #include "client/cli/commands/table_command.h"
 
+#include <absl/time/time.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
-#include <cstdlib>
-#include <ctime>
 #include <iostream>
 #include <optional>
 
@@ -161,16 +160,9 @@ Result<void> ReadFileOptions(TableArguments& a, tables::Kind kind) {
   if (a.time_unit == "s") file.times.unit = TimeUnit::kSeconds;
   if (a.time_unit == "ms") file.times.unit = TimeUnit::kMilliseconds;
   if (a.time_unit == "days") file.times.unit = TimeUnit::kDays;
-  if (a.zone.empty() || a.zone == "UTC") return {};
-  // Check that the time zone exists, because the C library silently treats an unknown zone as UTC.
-  const char* const folder = std::getenv("TZDIR");
-  const std::string path = fmt::format("{}/{}", folder ? folder : "/usr/share/zoneinfo", a.zone);
-  if (!CLI::ExistingFile(path).empty())
-    return Fail(Code::kInvalid, "--zone {} is unknown: there is no file {}", a.zone, path);
-  setenv("TZ", a.zone.c_str(), 1);
-  tzset();
-  file.times.is_local = true;
-  return {};
+  if (a.zone.empty() || absl::LoadTimeZone(a.zone, &file.times.zone)) return {};
+  return Fail(Code::kInvalid, "--zone {} is unknown: /usr/share/zoneinfo or TZDIR has no such zone",
+              a.zone);
 }
 
 /// Chooses the number of connections. A single connection preserves the file's row order. With

@@ -6,7 +6,6 @@
 #include <array>
 #include <chrono>
 #include <cmath>
-#include <ctime>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -177,14 +176,11 @@ Result<Date> DateOf(const DateParts& parts, DateOrder order) {
   return date;
 }
 
-/// Converts `shown_ms`, a wall-clock time in the selected time zone, to Unix time.
+/// Converts `shown_ms`, a wall-clock time in the selected time zone, to Unix time. A time that the
+/// clocks skip or repeat has the offset from before their change.
 TimeMs InZone(TimeMs shown_ms, const TimeOptions& options) {
-  if (!options.is_local) return shown_ms;
-  const std::time_t seconds = shown_ms / 1000;
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  parts.tm_isdst = -1;
-  return std::mktime(&parts) * 1000 + shown_ms % 1000;
+  return absl::ToUnixMillis(options.zone.At(absl::CivilSecond() + shown_ms / 1000).pre) +
+         shown_ms % 1000;
 }
 
 Result<ParsedTime> ReadWritten(std::string_view text, const TimeOptions& options) {
@@ -261,11 +257,8 @@ Result<ParsedTime> ParseTime(std::string_view text, const TimeOptions& options) 
 }
 
 std::string IsoTime(TimeMs unix_ms) {
-  const std::time_t seconds = unix_ms / 1000;
-  std::tm t{};
-  gmtime_r(&seconds, &t);
-  return fmt::format("{}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", t.tm_year + 1900, t.tm_mon + 1,
-                     t.tm_mday, t.tm_hour, t.tm_min, t.tm_sec, unix_ms % 1000);
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(unix_ms),
+                          absl::UTCTimeZone());
 }
 
 }  // namespace cloakroom

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <absl/time/time.h>
+
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -17,7 +19,7 @@ enum class TimeUnit : uint8_t { kBySize, kSeconds, kMilliseconds, kDays };
 struct TimeOptions {
   DateOrder order = DateOrder::kUnknown;
   TimeUnit unit = TimeUnit::kBySize;
-  bool is_local = false;  // times without an offset are local rather than UTC
+  absl::TimeZone zone{};  // of times without an offset; UTC by default
 };
 
 /// What a date reveals about the order of day and month in its column.

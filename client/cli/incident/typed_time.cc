@@ -1,6 +1,7 @@
 #include "client/cli/incident/typed_time.h"
 
 #include <algorithm>
+#include <ctime>
 #include <string>
 #include <utility>
 
@@ -12,14 +13,28 @@
 namespace cloakroom::incident {
 namespace {
 
+/// Parses a time with the offset that the C library gives it. absl::LocalTimeZone would silently
+/// use UTC if TZ holds a rule, such as CET-1CEST.
+Result<ParsedTime> ParseLocalTime(std::string_view text) {
+  tzset();
+  Result<ParsedTime> time = ParseTime(text, {});
+  // The second round corrects the offset near a change of the clocks.
+  for (int round = 0; time && round < 2; ++round) {
+    const std::time_t seconds = time->unix_ms / 1000;
+    std::tm local{};
+    localtime_r(&seconds, &local);
+    time = ParseTime(text, {.zone = absl::FixedTimeZone(static_cast<int>(local.tm_gmtoff))});
+  }
+  return time;
+}
+
 /// Parses a local date, which may end with the local time zone's abbreviation. Other abbreviations
 /// are ambiguous.
 Result<ParsedTime> ParseLocalDate(const std::string& folded) {
-  const TimeOptions local{.is_local = true};
-  Result<ParsedTime> whole = ParseTime(folded, local);
+  Result<ParsedTime> whole = ParseLocalTime(folded);
   const size_t space = folded.rfind(' ');
   if (whole || space == folded.npos) return whole;
-  const Result<ParsedTime> head = ParseTime(folded.substr(0, space), local);
+  const Result<ParsedTime> head = ParseLocalTime(folded.substr(0, space));
   return head && Folded(DescribeDate(head->unix_ms)).ends_with(folded.substr(space)) ? head : whole;
 }
 

@@ -39,6 +39,7 @@ TEST_F(TypedTimeTest, TimeParserAcceptsAbsoluteAndRelativeFormats) {
         "1798761600000", "2h", " 2h ago ", "120 min ago", "2 Hours ago", "7200s"})
     EXPECT_EQ(TimeOf(text), kNewYear) << text;
   EXPECT_EQ(TimeOf("2027-01-01"), kNewYear - kOneHour);
+  EXPECT_EQ(TimeOf("2027-03-28 01:30"), TimeOf("2027-03-28T00:30Z"));  // just before summer time
   EXPECT_EQ(TimeOf("now"), kNewYear + 2 * kOneHour);
   EXPECT_EQ(TimeOf("9999w"), 0);
 }

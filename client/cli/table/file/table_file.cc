@@ -109,10 +109,10 @@ void TableFile::AddRemarks() {
   warn(words_ > 0 && words_ < numbers_ && !options_.any_ids,
        first_word_ + " is read as an id, though most ids are numbers");
   const TimeOptions& times = options_.times;
-  warn(
-      options_.kind == Kind::kFriends && !has_since_ &&
-          (times.order != DateOrder::kUnknown || times.unit != TimeUnit::kBySize || times.is_local),
-      "no row has a time, so --dates, --time-unit and --zone have no effect");
+  warn(options_.kind == Kind::kFriends && !has_since_ &&
+           (times.order != DateOrder::kUnknown || times.unit != TimeUnit::kBySize ||
+            times.zone != absl::UTCTimeZone()),
+       "no row has a time, so --dates, --time-unit and --zone have no effect");
 }
 
 /// Decides how to import rows that have no state. Mistaking a pending request for a friendship
