@@ -67,6 +67,11 @@ void AddImportOptions(CLI::App& command, TableArguments& a) {
       .add_option("--refused", a.in.refused_path,
                   "The file for rejected rows; default: FILE.refused")
       ->type_name("FILE");
+  command
+      .add_option("--encoding", file.encoding,
+                  "The encoding, by its iconv name, such as WINDOWS-1252; default: that of the "
+                  "byte order mark, or UTF-8")
+      ->type_name("NAME");
   const auto add = [&command](const char* name, auto& value, const char* help) {
     return command.add_option(name, value, help)->group("File format (detected where possible)");
   };
@@ -82,8 +87,6 @@ void AddImportOptions(CLI::App& command, TableArguments& a) {
       ->allow_extra_args(false);
   add("--header-line", file.header_line, "The line of the header; 0: there is none")
       ->check(CLI::NonNegativeNumber);
-  add("--encoding", file.encoding, "The character encoding, by its iconv name, such as ISO-8859-2")
-      ->type_name("NAME");
   add("--separator", a.separator, "The column separator: one character, or `tab`")
       ->type_name("CHAR");
   add("--old-export", a.old_export, "Whether it is a CSV export of version 0.2.0")

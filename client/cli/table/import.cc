@@ -150,7 +150,7 @@ Result<TableFile> OpenSource(const ImportOptions& options, Meter& meter) {
     return Fail(Code::kInvalid,
                 "refused rows would overwrite it; name another file with --refused");
   meter.Begin("reading");
-  TRY(FilePtr bytes, OpenForPasses(options.path));
+  TRY(FilePtr bytes, OpenInput(options.path));
   TRY(TextFile text, TextFile::Open(std::move(bytes), options.file.encoding));
   text.Watch([&meter](double share) { meter.Reach(share); });
   return TableFile::Open(std::move(text), options.file);

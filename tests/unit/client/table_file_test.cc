@@ -51,21 +51,79 @@ std::string Utf16(std::u16string_view text, bool is_big_endian) {
   return bytes;
 }
 
-TEST(TableFileTest, ImportReadsUtf8Utf16AndWindows1252) {
+TEST(TableFileTest, ImportReadsUtf8OrWhatTheMarkOrTheOptionSays) {
   const std::string clean = "<1 name=Jörg €>";
   EXPECT_EQ(RowsOf("id,name\n1,Jörg €\n"), clean);
-  EXPECT_EQ(RowsOf("\xEF\xBB\xBFid,name\n1,Jörg €"), clean);
-  EXPECT_EQ(RowsOf("id,name\n1,J\xF6rg \x80\n"), clean);
+  for (const char* const encoding : {"", "utf-8", "utf8"})
+    EXPECT_EQ(RowsOf("\xEF\xBB\xBFid,name\n1,Jörg €", {.encoding = encoding}), clean);
+  EXPECT_EQ(RowsOf("id,name\n1,J\xF6rg \x80\n", {.encoding = "windows-1252"}), clean);
   for (const bool is_big_endian : {false, true}) {
-    EXPECT_EQ(RowsOf(Utf16(u"id\tname\r\n1\tJörg €\r\n", is_big_endian)), clean);
-    EXPECT_EQ(RowsOf(Utf16(u"\uFEFFid,name\n1,Jörg €\n", is_big_endian)), clean);
+    const std::string name = is_big_endian ? "UTF-16BE" : "UTF-16LE";
+    EXPECT_EQ(RowsOf(Utf16(u"id\tname\r\n1\tJörg €\r\n", is_big_endian), {.encoding = name}),
+              clean);
+    for (const std::string& encoding : {""s, "UTF-16"s, name})
+      EXPECT_EQ(RowsOf(Utf16(u"\uFEFFid,name\n1,Jörg €\n", is_big_endian), {.encoding = encoding}),
+                clean);
   }
+  EXPECT_EQ(RowsOf("\xFF\xFE\0\0i\0\0\0d\0\0\0\n\0\0\0z\0\0\0"s), "<z>");
+  EXPECT_EQ(RowsOf("id,v\n1,a\0b\n"s), "<1 v=a\0b>"s);
+  // This converter holds back the last letter, which an accent might follow.
+  EXPECT_EQ(RowsOf("id,v\n1,Lan", {.encoding = "WINDOWS-1258"}), "<1 v=Lan>");
 }
 
-// Falling back to Windows-1252 because of one bad byte would garble all other names.
-TEST(TableFileTest, ImportRejectsOnlyTheRowWithInvalidUtf8) {
-  EXPECT_EQ(RowsOf("id,name\n1,Jörg\n2,J\xF6rg\n"),
-            "<1 name=Jörg><line 3, column 2 (name): it is not valid UTF-8; try --encoding>");
+// A guess would store Łukasz from Windows-1250 as £ukasz.
+TEST(TableFileTest, ImportRefusesTheWholeFileForAnInvalidByte) {
+  EXPECT_EQ(
+      RowsOf("id,name\n1,\xA3ukasz\n"),
+      "line 2 is not UTF-8. Save the file as CSV UTF-8, or pass --encoding, such as WINDOWS-1252");
+  for (const char* const file :
+       {"id,v\r\n1,ö\r\n2,\xF6\r\n", "id,v\r1,a\r2,\xC3", "id,v\n1,\"a\n\xED\xA0\x80\"\n",
+        "\xEF\xBB\xBFid,v\n\n2,\xF4\x90\x80\x80\n", "[\n{\"id\":1},\n{\"id\":\"\xF6\"}]"}) {
+    EXPECT_THAT(RowsOf(file), StartsWith("line 3 is not UTF-8")) << file;
+    EXPECT_THAT(RowsOf(file, {.encoding = "UTF-8"}), StartsWith("line 3 is not UTF-8")) << file;
+  }
+  EXPECT_THAT(RowsOf("id,v\n1,\x81\n", {.encoding = "CP1252"}), StartsWith("line 2 is not CP1252"));
+  EXPECT_THAT(RowsOf(Utf16(u"\uFEFFid\n1\n", false) + "2"), StartsWith("line 3 is not UTF-16LE"));
+}
+
+TEST(TableFileTest, ImportRefusesUtf16WithoutAMarkAndAMarkThatContradictsTheOption) {
+  for (const bool is_big_endian : {false, true}) {
+    for (const char* const encoding : {"", "UTF-8", "ISO-8859-1"})
+      for (const std::u16string_view text : {u"id,v\n1,ö\n", u"Люди\nid\n1\n"})
+        EXPECT_THAT(RowsOf(Utf16(text, is_big_endian), {.encoding = encoding}),
+                    HasSubstr("--encoding, such as UTF-16LE or UTF-16BE"));
+    for (const char* const encoding :
+         {"UTF-8", "CP1250", "UTF-32", is_big_endian ? "UTF-16LE" : "UTF-16BE"})
+      EXPECT_THAT(RowsOf(Utf16(u"\uFEFFid\n1\n", is_big_endian), {.encoding = encoding}),
+                  HasSubstr("it has the byte order mark of UTF-16"));
+  }
+  EXPECT_EQ(RowsOf("\xEF\xBB\xBFv,id\nö,1\n", {.encoding = "CP1250"}),
+            "line 1 is not CP1250: it has the byte order mark of UTF-8. Omit --encoding");
+}
+
+// Rows of 11 bytes put the ends of the chunks inside characters, and between CR and LF.
+TEST(TableFileTest, ImportFindsAnInvalidByteInTheLastLineOfALargeFile) {
+  std::string file = "id,v\r\n";
+  for (int row = 0; row < 140'000; ++row) file += "1,€😀\r\n";
+  EXPECT_THAT(RowsOf(file + "2,\xF6"), StartsWith("line 140002 is not UTF-8"));
+}
+
+TEST(TableFileTest, ImportTakesALineUpToItsLimitWithAllItsCells) {
+  const FileOptions options{.separator = ',', .map = {{"v", "-"}}};
+  const std::string line = "1," + std::string(kRecordBytesMax - 2, 'x');
+  EXPECT_EQ(RowsOf("id,v\n" + line + "\r\n2,\n", options), "<1><2>");
+  EXPECT_EQ(RowsOf("id,v\n" + line + "x\n2,\n", options), "line 2: it has more than 8388608 bytes");
+  const std::string gap(5000, ',');
+  EXPECT_EQ(RowsOf("id" + gap + "v\n1" + gap + "a\n"), "<1 v=a>");
+}
+
+TEST(TableFileTest, TimeInAZoneHasTheOffsetFromBeforeAChangeOfTheClocks) {
+  TimeOptions options;
+  ASSERT_TRUE(absl::LoadTimeZone("Europe/Berlin", &options.zone));
+  const auto utc = [&](const char* text) { return IsoTime(ParseTime(text, options)->unix_ms); };
+  EXPECT_EQ(utc("2024-07-01 12:00:00.250"), "2024-07-01T10:00:00.250Z");
+  EXPECT_EQ(utc("2024-03-31 02:30"), "2024-03-31T01:30:00.000Z");
+  EXPECT_EQ(utc("2024-10-27 02:30"), "2024-10-27T00:30:00.000Z");
 }
 
 TEST(TableFileTest, ImportDetectsSpreadsheetDelimitersAndHeaders) {

@@ -171,7 +171,7 @@ Result<Columns> ReadColumns(std::vector<std::string> names, const FileOptions& o
   std::map<std::string_view, size_t> seen;
   for (const size_t i : named) {
     if (!is_exact && !IsUtf8(columns.names[i]))
-      return Fail(Code::kInvalid, "the name of column {} is not valid text; try --encoding", i + 1);
+      return Fail(Code::kInvalid, "the name of column {} is not UTF-8", i + 1);
     if (const auto [first, is_new] = seen.emplace(columns.names[i], i); !is_new)
       return Fail(Code::kInvalid,
                   "{} has the name of column {}; rename one, or leave it out with {}",

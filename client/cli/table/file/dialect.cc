@@ -29,6 +29,7 @@ struct Evidence {
   Place null_mark;      // the first cell with the null marker \N
   Place null_word;      // the first cell with the word NULL
 
+  bool has_backslash = false;
   Place mysql_escape;    // the first doubled backslash or escaped line break in quotes
   Place common_escape;   // the first \n, \r or \t escape sequence
   Place rare_escape;     // the first \b, \f, \v or \0 escape sequence
@@ -89,11 +90,8 @@ class Judge {
       : file_(file), options_(options), layout_(layout), dialect_(layout.dialect) {}
 
   Result<void> Settle() {
-    const TextFile::Marks& marks = file_.marks();
     const bool is_csv = dialect_.separator != '\t' && dialect_.separator != '|';
-    if (marks.backslash || marks.null_word || (!is_csv && marks.quote)) {
-      TRY(found_, Weigh(dialect_.quotes, /*escapes=*/false));
-    }
+    TRY(found_, Weigh(dialect_.quotes, /*escapes=*/false));
     if (!options_.quotes && !is_csv && !layout_.has_quoted_header) TRY_VOID(SettleQuotes());
     layout_.may_have_stray_quotes =
         !options_.quotes && !layout_.has_quoted_header && (!is_csv || layout_.header_line == 0);
@@ -118,6 +116,7 @@ class Judge {
     const size_t width = layout_.columns.names.size();
     TRY_VOID(ForEachRecord(file_, dialect, layout_.first_line, [&](Record& record) -> Result<bool> {
       ++found.rows;
+      found.has_backslash |= record.text.find('\\') != record.text.npos;
       if (record.cells.size() < width || record.width > width) ++found.faults;
       for (size_t i = 0; i < record.cells.size(); ++i)
         WeighCell(record.cells[i], dialect.separator, {record.line, i}, found);
@@ -160,7 +159,7 @@ class Judge {
   }
 
   Result<bool> HasEscapes() {
-    if (found_.no_escape || !file_.marks().backslash) return false;
+    if (found_.no_escape || !found_.has_backslash) return false;
     if (found_.faults > 0 || found_.last_backslash) {
       TRY(const Evidence with, Weigh(dialect_.quotes, /*escapes=*/true));
       if (with.faults != found_.faults) return with.faults < found_.faults;

@@ -227,10 +227,11 @@ tl::unexpected<Error> NoHeader(const std::vector<Sample>& samples, const FileOpt
   const bool of_users = options.kind == Kind::kUsers;
   return Fail(Code::kInvalid,
               "line {}, column 1: no header here or below has {}. Use {}, or name all columns, "
-              "such as --columns {}; add --header-line N if these names replace a header",
+              "such as --columns {}; add --header-line N if these names replace a header{}",
               records.front().line, of_users ? "a column `id`" : "two columns of ids",
               of_users ? "--map COLUMN=id" : "--map COLUMN=a --map COLUMN=b",
-              of_users ? "id,email,name" : "a,b,since");
+              of_users ? "id,email,name" : "a,b,since",
+              options.encoding.empty() ? "" : ". A wrong --encoding also hides the header");
 }
 
 /// Whether the first record looks like column names rather than data.

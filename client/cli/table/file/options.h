@@ -23,7 +23,7 @@ struct Mapping {
 /// The user's description of an input file. Anything left unset is detected.
 struct FileOptions {
   Kind kind = Kind::kUsers;
-  std::string encoding{};
+  std::string encoding{};  // never detected: see TextFile::Open
   std::optional<char> separator{};
   std::optional<bool> quotes{};
   std::optional<bool> escapes{};

@@ -13,7 +13,9 @@
 namespace cloakroom::tables {
 namespace {
 
-constexpr size_t kRecordBytesMax = size_t{8} << 20;
+tl::unexpected<Error> TooLong(uint64_t line) {
+  return Fail(Code::kInvalid, "line {}: it has more than {} bytes", line, kRecordBytesMax);
+}
 
 uint64_t LineEndsIn(std::string_view text, bool cr_ends_line) {
   if (text.find('\n') == text.npos && text.find('\r') == text.npos) return 0;
@@ -58,6 +60,8 @@ class JsonCutter {
     for (bool has_more = true; has_more; piece.clear()) {
       TRY(has_more, file.Read(piece));
       for (const char c : piece) {
+        loose_bytes_ = c == '\n' ? 0 : loose_bytes_ + 1;
+        if (loose_bytes_ > kRecordBytesMax) return TooLong(line_);
         const Step step = Feed(c);
         if (step == Step::kInvalid)
           return Fail(Code::kInvalid, "line {}: it is not valid JSON", line_);
@@ -70,6 +74,7 @@ class JsonCutter {
         TRY(const bool goes_on, take(record_));
         if (!goes_on) return {};
         row_.clear();
+        loose_bytes_ = 0;
       }
       if (std::max({row_.size(), key_.size(), closers_.size()}) > kRecordBytesMax)
         return Fail(Code::kInvalid, "line {}: a value has more than {} bytes", line_,
@@ -137,6 +142,7 @@ class JsonCutter {
   std::string row_;
   Record record_;
   uint64_t line_ = 1;
+  size_t loose_bytes_ = 0;   // read since the last row or line ended
   bool has_member_ = false;  // whether the top-level JSON object has the key `member_`
   bool is_key_new_ = false;  // true from reading an object key until the next array starts
   bool is_in_string_ = false;
@@ -150,15 +156,17 @@ Result<void> ForEachRecord(TextFile& file, const Dialect& dialect, uint64_t firs
   file.Rewind();
   if (dialect.json_depth)
     return JsonCutter(*dialect.json_depth, dialect.json_member).Run(file, take);
+  constexpr size_t kLookAheadBytes = kRecordBytesMax + 1;  // the last byte may be the CR of CR LF
   Splitter splitter(dialect);
   Record record;
   record.line = 1;
   std::string buffer;
   size_t at = 0;
+  size_t returns = 0;  // counts consecutive empty lines that end in CR alone
   for (bool has_more = true; has_more || at < buffer.size();) {
     const std::string_view text = std::string_view(buffer).substr(at);
     // A quote that is still open after kRecordBytesMax is treated as a stray quote.
-    const bool is_long = text.size() > kRecordBytesMax;
+    const bool is_long = text.size() > kLookAheadBytes;
     const std::optional<size_t> size = splitter.Split(text, !has_more || is_long, record);
     const std::optional<bool> precedes_fragment =
         size ? BeginsWithFragment(text.substr(*size), !has_more || is_long, record, dialect)
@@ -167,14 +175,16 @@ Result<void> ForEachRecord(TextFile& file, const Dialect& dialect, uint64_t firs
       buffer.erase(0, std::exchange(at, 0));
       // Each attempt parses the record from its start, so double the buffer to avoid quadratic
       // time.
-      for (const size_t wanted = 2 * buffer.size(); has_more && buffer.size() <= wanted;) {
+      for (const size_t wanted = std::min(2 * buffer.size(), kLookAheadBytes);
+           has_more && buffer.size() <= wanted;) {
         TRY(has_more, file.Read(buffer));
       }
       continue;
     }
-    if (is_long && *size == text.size())
-      return Fail(Code::kInvalid, "line {}: it has more than {} bytes", record.line,
-                  kRecordBytesMax);
+    if (record.text.size() > kRecordBytesMax) return TooLong(record.line);
+    // To most programs, a run of CRs is one line.
+    returns = *size == 1 && text.front() == '\r' ? returns + 1 : 0;
+    if (returns > kRecordBytesMax) return TooLong(record.line - kRecordBytesMax);
     at += *size;
     const uint64_t next_line = record.line + 1 + LineEndsIn(record.text, dialect.cr_ends_line);
     if (record.line >= first_line && !SaysNothing(record)) {

@@ -51,22 +51,35 @@ inline bool Splitter::EndsCell(std::string_view text, size_t at) const {
 }
 
 std::optional<size_t> Splitter::Split(std::string_view text, bool is_all, Record& record) {
-  size_t count = 0;
-  size_t at = 0;
-  for (;;) {
-    if (count == record.cells.size()) record.cells.emplace_back();
-    at += ReadCell(text.substr(at), is_all, record.cells[count++]);
-    if (at == text.size() || text[at] == '\n' || text[at] == '\r') break;
-    ++at;
-    if (dialect_.padded && text.substr(at).starts_with(' ')) ++at;
-  }
+  // An empty cell takes 40 times its text in memory. So all cells of a very wide record are kept
+  // only once it is known to end within the limit.
+  constexpr size_t kCellsAtFirst = 4096;
+  const size_t at = ReadCells(text, is_all, kCellsAtFirst, record.cells);
   const std::string_view rest = text.substr(at);
   if (!is_all && (rest.empty() || rest == "\r")) return std::nullopt;
-  record.cells.resize(count);
+  if (record.cells.size() == kCellsAtFirst && at <= kRecordBytesMax)
+    ReadCells(text, is_all, SIZE_MAX, record.cells);
+  size_t count = record.cells.size();
   while (count > 0 && Stripped(record.cells[count - 1].text).empty()) --count;
   record.width = count;
   record.text = text.substr(0, at);
   return at + (rest.starts_with("\r\n") ? 2 : std::min<size_t>(rest.size(), 1));
+}
+
+size_t Splitter::ReadCells(std::string_view text, bool is_all, size_t cells_max,
+                           std::vector<Cell>& cells) {
+  size_t count = 0;
+  size_t at = 0;
+  for (;;) {
+    if (count < cells_max) ++count;
+    if (count > cells.size()) cells.emplace_back();
+    at += ReadCell(text.substr(at), is_all, cells[count - 1]);
+    if (at == text.size() || text[at] == '\n' || text[at] == '\r') break;
+    ++at;
+    if (dialect_.padded && text.substr(at).starts_with(' ')) ++at;
+  }
+  cells.resize(count);
+  return at;
 }
 
 size_t Splitter::ReadCell(std::string_view text, bool is_all, Cell& cell) {

@@ -10,6 +10,9 @@
 
 namespace cloakroom::tables {
 
+/// The limit of a record's text, and of a row of JSON.
+inline constexpr size_t kRecordBytesMax = size_t{8} << 20;
+
 /// The syntax of a file's records and cells.
 struct Dialect {
   char separator = ',';
@@ -60,11 +63,15 @@ class Splitter {
   Splitter(const Splitter&) = delete;
   Splitter& operator=(const Splitter&) = delete;
 
-  /// Parses the first record in `text`. `is_all` means that no more input follows.
+  /// Parses the first record in `text`. `is_all` means that no more input follows. A record
+  /// with more than kRecordBytesMax may lack cells.
   ///   returns  the record's size including its line ending, or nullopt if more input is needed
   [[nodiscard]] std::optional<size_t> Split(std::string_view text, bool is_all, Record& record);
 
  private:
+  /// Parses the cells of the first record, and returns their size in `text`. Each cell beyond
+  /// `cells_max` overwrites the last one.
+  size_t ReadCells(std::string_view text, bool is_all, size_t cells_max, std::vector<Cell>& cells);
   // These parse the first cell in `text` and return its size, which is the size of `text` if
   // the cell may continue. They return nullopt if the opening quote does not enclose a cell.
   [[nodiscard]] size_t ReadCell(std::string_view text, bool is_all, Cell& cell);

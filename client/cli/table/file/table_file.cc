@@ -29,9 +29,6 @@ TableFile::TableFile(TextFile text, FileOptions options, Layout layout)
 Result<TableFile> TableFile::Open(TextFile text, FileOptions options) {
   TRY(Layout layout, FindHeader(text, options));
   TRY_VOID(SettleDialect(text, options, layout));
-  if (options.encoding.empty() && text.encoding() == "WINDOWS-1252")
-    layout.remarks.emplace_back(
-        "it is not UTF-8, and is read as Windows-1252; --encoding selects another");
   return TableFile(std::move(text), std::move(options), std::move(layout));
 }
 
@@ -207,10 +204,6 @@ tl::unexpected<Error> TableFile::Fault(size_t column, std::string_view what) con
 Result<bool> TableFile::ReadCells(Record& record) {
   if (RepeatsHeader(record)) return false;
   if (const auto misfit = FindMisfit(record, layout_)) return Fault(misfit->column, misfit->what);
-  const bool is_valid = !text_.marks().invalid || IsUtf8(record.text);
-  for (size_t i = 0; !is_valid && i < record.cells.size(); ++i)
-    if (!IsUtf8(record.cells[i].text))
-      return Fault(i, fmt::format("it is not valid {}; try --encoding", text_.encoding()));
   if (layout_.is_firebase) RestoreFirebaseQuotes(record);
   UnescapeCells(layout_.apostrophes, record);
   return true;

@@ -1,7 +1,6 @@
 #include "client/cli/table/file/text_file.h"
 
 #include <absl/strings/ascii.h>
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -13,7 +12,7 @@
 #include <string_view>
 #include <utility>
 
-#include "store/base/coding.h"
+#include "store/base/text/text_lines.h"
 #include "store/base/text/utf8.h"
 
 namespace cloakroom::tables {
@@ -22,7 +21,19 @@ namespace {
 using namespace std::string_view_literals;
 
 constexpr size_t kPieceBytes = size_t{128} << 10;
-constexpr std::string_view kUtf8Mark = "\xEF\xBB\xBF";
+// No character or shift sequence of any encoding is longer.
+constexpr size_t kCharacterBytesMax = 16;
+
+struct ByteOrderMark {
+  std::string_view bytes;
+  std::string_view encoding;
+};
+// The mark of UTF-32LE comes first, because it begins with that of UTF-16LE.
+constexpr std::array<ByteOrderMark, 5> kByteOrderMarks = {{{"\xFF\xFE\0\0"sv, "UTF-32LE"},
+                                                           {"\0\0\xFE\xFF"sv, "UTF-32BE"},
+                                                           {"\xFF\xFE", "UTF-16LE"},
+                                                           {"\xFE\xFF", "UTF-16BE"},
+                                                           {kByteOrderMark, "UTF-8"}}};
 
 bool IsContainer(std::string_view head) {
   constexpr std::array kMagic = {"PK\3\4"sv,           "\xD0\xCF\x11\xE0"sv, "\x1F\x8B"sv,
@@ -30,19 +41,15 @@ bool IsContainer(std::string_view head) {
   return std::ranges::any_of(kMagic, [head](auto magic) { return head.starts_with(magic); });
 }
 
-/// Detects UTF-16 or UTF-32 from the start of a file. Returns "" for ASCII-compatible encodings.
-std::string EncodingOfHead(std::string_view head) {
-  if (head.starts_with("\xFF\xFE\0\0"sv)) return "UTF-32LE";
-  if (head.starts_with("\0\0\xFE\xFF"sv)) return "UTF-32BE";
-  if (head.starts_with("\xFF\xFE")) return "UTF-16LE";
-  if (head.starts_with("\xFE\xFF")) return "UTF-16BE";
-  // Whatever its language, a table contains separators and digits, whose high byte in UTF-16 is
-  // zero.
-  std::array<size_t, 2> zeros{};
-  for (size_t i = 0; i < head.size(); ++i) zeros[i % 2] += head[i] == 0 ? 1 : 0;
-  const auto [fewer, more] = std::minmax(zeros[0], zeros[1]);
-  if (more < 3 || more * 32 < head.size() || fewer * 4 > more) return "";
-  return zeros[1] > zeros[0] ? "UTF-16LE" : "UTF-16BE";
+/// The length of the valid UTF-8 at the start of `text`.
+size_t Utf8Bytes(std::string_view text) {
+  size_t at = 0;
+  while (at < text.size()) {
+    const size_t size = absl::ascii_isascii(text[at]) ? 1 : CharacterBytes(text.substr(at));
+    if (size == 0) break;
+    at += size;
+  }
+  return at;
 }
 
 }  // namespace
@@ -50,9 +57,6 @@ std::string EncodingOfHead(std::string_view head) {
 Result<FilePtr> TemporaryFile() {
   const char* const variable = std::getenv("TMPDIR");
   const char* const folder = variable == nullptr ? "/tmp" : variable;
-  if (const int fd = open(folder, O_TMPFILE | O_RDWR, 0600); fd >= 0)
-    return FilePtr(fdopen(fd, "w+"));
-  // Fall back to mkstemp() on file systems without O_TMPFILE.
   std::string path = fmt::format("{}/cloakroom-XXXXXX", folder);
   const int fd = mkstemp(path.data());
   if (fd < 0) return Fail(Code::kIo, "cannot create {}: {}", path, std::strerror(errno));
@@ -60,101 +64,82 @@ Result<FilePtr> TemporaryFile() {
   return FilePtr(fdopen(fd, "w+"));
 }
 
-Result<FilePtr> OpenForPasses(const std::string& path) {
+Result<FilePtr> OpenInput(const std::string& path) {
   FilePtr file(path == "-" ? fdopen(dup(STDIN_FILENO), "r") : std::fopen(path.c_str(), "r"));
-  struct stat info {};
-  if (file == nullptr || fstat(fileno(file.get()), &info) != 0)
-    return Fail(Code::kIo, "cannot open it: {}", std::strerror(errno));
-  if (S_ISREG(info.st_mode)) return file;
-  TRY(FilePtr copy, TemporaryFile());
-  std::string piece(kPieceBytes, '\0');
-  while (const size_t size = std::fread(piece.data(), 1, piece.size(), file.get()))
-    if (std::fwrite(piece.data(), 1, size, copy.get()) != size) break;
-  if (std::ferror(file.get()) != 0)
-    return Fail(Code::kIo, "cannot read it: {}", std::strerror(errno));
-  if (std::ferror(copy.get()) != 0 || std::fflush(copy.get()) != 0)
-    return Fail(Code::kIo, "cannot copy it into TMPDIR: {}", std::strerror(errno));
-  return copy;
+  if (file == nullptr) return Fail(Code::kIo, "cannot open it: {}", std::strerror(errno));
+  return file;
 }
 
 Result<TextFile> TextFile::Open(FilePtr file, const std::string& encoding) {
   TextFile text;
-  text.file_ = std::move(file);
-  fseeko(text.file_.get(), 0, SEEK_END);
-  text.size_bytes_ = ftello(text.file_.get());
+  if (struct stat info{}; fstat(fileno(file.get()), &info) == 0 && !S_ISREG(info.st_mode)) {
+    text.pipe_ = std::move(file);
+    TRY(text.file_, TemporaryFile());
+  } else {
+    text.file_ = std::move(file);
+    fseeko(text.file_.get(), 0, SEEK_END);
+    text.size_bytes_ = ftello(text.file_.get());
+  }
   text.Rewind();
   std::string head;
   TRY_VOID(text.ReadBytes(head));
   if (IsContainer(head))
     return Fail(Code::kInvalid, "it is a workbook, a database or an archive; export it as CSV");
-  text.encoding_ = encoding.empty() ? EncodingOfHead(std::string_view(head).substr(0, 4096))
-                                    : absl::AsciiStrToUpper(encoding);
-  if (text.encoding_.empty()) {
-    TRY(text.encoding_, text.Scan());
-    if (head.starts_with(kUtf8Mark)) text.encoding_ = "UTF-8";
-  }
-  if (text.encoding_ != "UTF-8") {
-    iconv_t converter = iconv_open("UTF-8", text.encoding_.c_str());
-    if (reinterpret_cast<intptr_t>(converter) == -1)
-      return Fail(Code::kInvalid, "the encoding {} is unknown; `iconv -l` lists the known ones",
-                  text.encoding_);
-    text.converter_.reset(converter);
-  }
+  TRY_VOID(text.ChooseEncoding(head, encoding));
   text.Rewind();
   return text;
 }
 
-Result<std::string> TextFile::Scan() {
-  Rewind();
-  marks_ = {false, false, false, false};
-  uint64_t valid = 0;  // counts valid non-ASCII UTF-8 characters
-  uint64_t invalid = 0;
-  std::string piece;
-  for (bool has_more = true; has_more;) {
-    TRY(has_more, ReadBytes(piece));
-    const std::string_view text = piece;
-    marks_.backslash |= text.find('\\') != text.npos;
-    marks_.quote |= text.find('"') != text.npos;
-    marks_.null_word |= text.find("NULL") != text.npos;
-    // Keep the last bytes for the next chunk, because they may start a multibyte character or the
-    // word NULL.
-    const size_t end = text.size() - (has_more ? std::min<size_t>(text.size(), 4) : 0);
-    size_t at = 0;
-    while (at < end) {
-      if (at + 8 <= end && (LoadInt<uint64_t>(text.data() + at) & 0x8080808080808080) == 0) {
-        at += 8;
-      } else if (static_cast<unsigned char>(text[at]) < 0x80) {
-        ++at;
-      } else {
-        const size_t size = CharacterBytes(text.substr(at));
-        ++(size == 0 ? invalid : valid);
-        at += std::max<size_t>(size, 1);
-      }
-    }
-    piece.erase(0, at);
+Result<void> TextFile::ChooseEncoding(std::string_view head, const std::string& given) {
+  const auto* const mark = std::ranges::find_if(
+      kByteOrderMarks, [head](const auto& each) { return head.starts_with(each.bytes); });
+  has_byte_order_mark_ = mark != kByteOrderMarks.end();
+  encoding_ = absl::AsciiStrToUpper(given);
+  if (given.empty()) encoding_ = has_byte_order_mark_ ? mark->encoding : "UTF-8";
+  if (encoding_ != "UTF-8" && encoding_ != "UTF8") {
+    iconv_t converter = iconv_open("UTF-8", encoding_.c_str());
+    if (reinterpret_cast<intptr_t>(converter) == -1)
+      return Fail(Code::kInvalid, "the encoding {} is unknown; `iconv -l` lists the known ones",
+                  encoding_);
+    converter_.reset(converter);
   }
-  marks_.invalid = invalid > 0;
-  // Windows-1252 text is rarely valid UTF-8 by chance, so a file with many valid and many invalid
-  // sequences is damaged UTF-8.
-  return invalid > valid * 20 ? "WINDOWS-1252" : "UTF-8";
+  if (!has_byte_order_mark_) return {};
+  // An encoding has many names. It agrees with the mark if it consumes it, or reads it as a mark.
+  std::string text;
+  unconverted_ = mark->bytes;
+  Convert(/*is_last=*/true, text);
+  if (unconverted_.empty() && (text.empty() || text == kByteOrderMark)) return {};
+  return Fail(Code::kInvalid, "line 1 is not {}: it has the byte order mark of {}. Omit --encoding",
+              encoding_, mark->encoding);
 }
 
 void TextFile::Rewind() {
   std::rewind(file_.get());
   read_bytes_ = 0;
+  line_ = 1;
+  follows_cr_ = false;
   unconverted_.clear();
   if (converter_ != nullptr) iconv(converter_.get(), nullptr, nullptr, nullptr, nullptr);
 }
 
 Result<bool> TextFile::ReadBytes(std::string& out) {
+  const bool is_new = pipe_ != nullptr && read_bytes_ == size_bytes_;
+  std::FILE* const source = is_new ? pipe_.get() : file_.get();
   const size_t before = out.size();
   out.resize(before + kPieceBytes);
-  const size_t size = std::fread(out.data() + before, 1, kPieceBytes, file_.get());
+  const size_t size = std::fread(out.data() + before, 1, kPieceBytes, source);
   out.resize(before + size);
-  if (std::ferror(file_.get()) != 0)
-    return Fail(Code::kIo, "cannot read it: {}", std::strerror(errno));
+  if (std::ferror(source) != 0) return Fail(Code::kIo, "cannot read it: {}", std::strerror(errno));
   read_bytes_ += static_cast<int64_t>(size);
-  if (watcher_ && size > 0)
+  if (is_new) {
+    if (fseeko(file_.get(), 0, SEEK_END) != 0 ||
+        std::fwrite(out.data() + before, 1, size, file_.get()) != size ||
+        std::fflush(file_.get()) != 0)
+      return Fail(Code::kIo, "cannot copy it into TMPDIR: {}", std::strerror(errno));
+    size_bytes_ = read_bytes_;
+    if (size < kPieceBytes) pipe_.reset();
+  }
+  if (watcher_ && size > 0 && pipe_ == nullptr)
     watcher_(static_cast<double>(read_bytes_) / static_cast<double>(size_bytes_));
   return size > 0;
 }
@@ -162,34 +147,72 @@ Result<bool> TextFile::ReadBytes(std::string& out) {
 Result<bool> TextFile::Read(std::string& out) {
   const bool is_first = read_bytes_ == 0;
   const size_t before = out.size();
-  TRY(const bool has_more, ReadBytes(converter_ == nullptr ? out : unconverted_));
-  if (converter_ != nullptr) Convert(!has_more, out);
-  size_t end = before;
-  while (is_first && std::string_view(out).substr(end).starts_with(kUtf8Mark))
-    end += kUtf8Mark.size();
-  has_byte_order_mark_ |= end > before;
-  out.erase(before, end - before);
+  TRY(const bool has_more, ReadBytes(unconverted_));
+  Convert(!has_more, out);
+  const std::string_view text = std::string_view(out).substr(before);
+  if (is_first && !has_byte_order_mark_) {
+    // UTF-16 can be valid UTF-8, but its first line ending has a zero byte. Values may have them
+    // too.
+    const size_t zero = text.find('\0');
+    if (zero != text.npos && (zero == 0 || zero - 1 <= text.find_first_of("\r\n"))) {
+      CountLines(text.substr(0, zero));
+      return WrongEncoding("UTF-16LE or UTF-16BE, because it has a zero byte");
+    }
+  }
+  CountLines(text);
+  // A few bytes may be a character that continues in the next chunk.
+  if (unconverted_.size() > (has_more ? kCharacterBytesMax : 0))
+    return WrongEncoding("WINDOWS-1252");
+  size_t marks = 0;
+  while (is_first && text.substr(marks).starts_with(kByteOrderMark)) marks += kByteOrderMark.size();
+  out.erase(before, marks);
   return has_more;
 }
 
 void TextFile::Convert(bool is_last, std::string& out) {
-  const size_t unit = encoding_.starts_with("UTF-32") ? 4 : encoding_.starts_with("UTF-16") ? 2 : 1;
-  char* from = unconverted_.data();
-  size_t left = unconverted_.size();
-  std::array<char, 16 << 10> part;
-  while (left > 0) {
-    char* to = part.data();
-    size_t available = part.size();
-    const bool has_failed = iconv(converter_.get(), &from, &left, &to, &available) == SIZE_MAX;
-    const int reason = has_failed ? errno : 0;
-    out.append(part.data(), to);
-    if (reason == EINVAL && !is_last) break;  // the character continues in the next chunk
-    if (reason == 0 || reason == E2BIG) continue;
-    out += '\xFF';
-    from += std::min(unit, left);
-    left -= std::min(unit, left);
+  if (converter_ == nullptr) {
+    const size_t size = Utf8Bytes(unconverted_);
+    out.append(unconverted_, 0, size);
+    unconverted_.erase(0, size);
+    return;
   }
+  size_t left = unconverted_.size();
+  const auto convert = [&](char** from) {
+    std::array<char, 16 << 10> part;
+    for (bool is_full = true; is_full;) {
+      char* to = part.data();
+      size_t available = part.size();
+      is_full = iconv(converter_.get(), from, &left, &to, &available) == SIZE_MAX && errno == E2BIG;
+      out.append(part.data(), to);
+    }
+  };
+  char* from = unconverted_.data();
+  convert(&from);
   unconverted_.erase(0, unconverted_.size() - left);
+  if (is_last) convert(nullptr);  // some converters hold back a letter until they see its accents
+}
+
+void TextFile::CountLines(std::string_view text) {
+  uint64_t ends = 0;
+  bool follows_cr = follows_cr_;
+  for (const char c : text) {
+    ends += c == '\r' || (c == '\n' && !follows_cr) ? 1 : 0;
+    follows_cr = c == '\r';
+  }
+  line_ += ends;
+  follows_cr_ = follows_cr;
+}
+
+tl::unexpected<Error> TextFile::WrongEncoding(std::string_view example) const {
+  if (has_byte_order_mark_)
+    return Fail(Code::kInvalid,
+                "line {} is not {}, which the byte order mark announces. Correct that line, or "
+                "remove the mark and pass --encoding",
+                line_, encoding_);
+  return Fail(Code::kInvalid,
+              "line {} is not {}. Save the file as CSV UTF-8, or pass {}--encoding, such as {}",
+              line_, encoding_, converter_ == nullptr ? "" : "another ",
+              encoding_ == example ? "WINDOWS-1250" : example);
 }
 
 }  // namespace cloakroom::tables

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "store/base/result.h"
 
@@ -19,53 +20,49 @@ using FilePtr = std::unique_ptr<std::FILE, CloseFile>;
 
 /// Creates an unnamed read-write file in TMPDIR.
 [[nodiscard]] Result<FilePtr> TemporaryFile();
-/// Opens a file for repeated reading. A pipe is first copied to disk. "-" is standard input.
-[[nodiscard]] Result<FilePtr> OpenForPasses(const std::string& path);
+/// Opens a file or a pipe for reading. "-" is standard input.
+[[nodiscard]] Result<FilePtr> OpenInput(const std::string& path);
 
-/// Reads a file in chunks, converting it to UTF-8 and dropping any byte order mark. Bytes that
-/// are invalid in the file's encoding come out as invalid UTF-8.
+/// Reads a file in chunks and in several passes, converting it to UTF-8 and dropping any byte order
+/// mark. A pipe is copied to a temporary file as far as it has been read.
 class TextFile {
  public:
-  /// Features that the text may contain. Later passes need not look for those that are false.
-  struct Marks {
-    bool backslash = true;
-    bool quote = true;
-    bool null_word = true;
-    bool invalid = true;
-  };
-
-  /// Detects the encoding. May read the whole file, because even the last byte can rule out UTF-8.
-  ///   encoding  an iconv name; empty: detect UTF-8, UTF-16, UTF-32 or Windows-1252
-  ///   errors    kInvalid  the encoding is unknown, or the file is a workbook or an archive
+  ///   encoding  an iconv name; empty: that of the byte order mark, or else UTF-8
+  ///   errors    kInvalid  the encoding is unknown or contradicts the byte order mark, or the file
+  ///                       is a workbook or an archive
   [[nodiscard]] static Result<TextFile> Open(FilePtr file, const std::string& encoding);
 
   void Rewind();
   /// Appends the next chunk to `out`. Returns false at the end of the file.
+  ///   errors  kInvalid  a line is not in the file's encoding
   [[nodiscard]] Result<bool> Read(std::string& out);
 
-  /// Sets a callback that receives the fraction of the file read so far, once per chunk.
+  /// Sets a callback that receives the fraction of the file read so far, once per chunk. It is not
+  /// called until a pipe has ended.
   void Watch(std::function<void(double share)> watcher) { watcher_ = std::move(watcher); }
-  [[nodiscard]] const std::string& encoding() const { return encoding_; }
-  [[nodiscard]] const Marks& marks() const { return marks_; }
-  /// Valid after the first Read.
   [[nodiscard]] bool has_byte_order_mark() const { return has_byte_order_mark_; }
 
  private:
   struct CloseConverter {
     void operator()(void* converter) const { iconv_close(static_cast<iconv_t>(converter)); }
   };
+  [[nodiscard]] Result<void> ChooseEncoding(std::string_view head, const std::string& given);
   [[nodiscard]] Result<bool> ReadBytes(std::string& out);
-  /// Scans the file to set `marks_` and to distinguish UTF-8 from Windows-1252.
-  [[nodiscard]] Result<std::string> Scan();
+  /// Moves the valid characters at the start of `unconverted_` to `out`.
   void Convert(bool is_last, std::string& out);
+  void CountLines(std::string_view text);
+  /// The error for the current line. `example` is an encoding to suggest.
+  [[nodiscard]] tl::unexpected<Error> WrongEncoding(std::string_view example) const;
 
   FilePtr file_;
+  FilePtr pipe_;  // supplies what follows the end of `file_`; nullptr: `file_` is complete
   int64_t size_bytes_ = 0;
   int64_t read_bytes_ = 0;
   std::string encoding_;
   std::unique_ptr<void, CloseConverter> converter_;  // nullptr: the file is in UTF-8
   std::string unconverted_;
-  Marks marks_;
+  uint64_t line_ = 1;  // of the first unconverted byte
+  bool follows_cr_ = false;
   bool has_byte_order_mark_ = false;
   std::function<void(double)> watcher_;
 };
