@@ -55,11 +55,7 @@ class InterruptGuard {
 tl::unexpected<Error> UnexpectedReply(const redisReply* reply) {
   if (reply->type != REDIS_REPLY_ERROR)
     return Fail(Code::kInvalid, "the reply to SNAPSHOT is malformed");
-  if (TextIn(*reply).starts_with("ERR unknown command"))
-    return Fail(Code::kUnavailable,
-                "the server lacks the command SNAPSHOT of version 0.3.0: upgrade it, or use BACKUP "
-                "or cluster backup");
-  return Fail(Code::kVerbatim, "{}", TextIn(*reply));
+  return ErrorOfReply(TextIn(*reply));
 }
 
 /// Asks the server to start a backup. Returns its manifest, still without file sizes and checksums.

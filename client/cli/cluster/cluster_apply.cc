@@ -216,8 +216,7 @@ Result<std::string> Gather(const ClusterScan& scan, const WantedCluster& wanted)
   return scan.trouble;
 }
 
-/// Forgets the replaced nodes and applies the cluster settings. Old versions reject the settings,
-/// so this stage may have to wait for a rolling upgrade to finish.
+/// Forgets the replaced nodes and applies the cluster settings.
 std::string ForgetAndSetRules(const ClusterScan& scan, const ClusterRules& rules) {
   if (!scan.trouble.empty()) return scan.trouble;
   for (const ClusterReport::Node& node : scan.replaced) {
@@ -270,8 +269,8 @@ Result<std::string> ApplyCluster(const Endpoint& known, const WantedCluster& wan
     // Remove the limit on the number of shards, so that new nodes can form shards.
     TRY_VOID(SetNumber(scan.member, "SHARDS", 0));
     // Set the expected node count only if there are replicas. Without them, an extra node is a new
-    // shard, not a replacement. Ignore errors, because older versions lack the NODES setting.
-    if (wanted.replicas > 0) static_cast<void>(SetNumber(scan.member, "NODES", nodes.size()));
+    // shard, not a replacement.
+    if (wanted.replicas > 0) TRY_VOID(SetNumber(scan.member, "NODES", nodes.size()));
     return std::string();
   };
   TRY_VOID(RunStages(

@@ -186,13 +186,6 @@ Result<std::string> BackUp(const Endpoint& endpoint, const std::string& pattern)
   for (int attempt = 1;; ++attempt) {
     Result<std::string> saved = CallWithProgress(endpoint, {"BACKUP", name, "CLUSTER"});
     const std::string error = saved ? "" : saved.error().message;
-    if (error.starts_with("ERR unknown option") ||
-        error.starts_with(fmt::format("ERR {}", kBackupNeedsUpgrade))) {
-      fmt::print(stderr,
-                 "warning: a node has version 0.2.0 or older, so the backup is not one consistent "
-                 "cut. Run table check after restoring it\n");
-      return BackUpOneByOne(endpoint, link, name);
-    }
     if (error.ends_with(kNoConsistentCut)) return SalvageShards(endpoint, name, error);
     if (!error.starts_with("TRYAGAIN") || attempt == backups::kBusyAttempts) return saved;
   }

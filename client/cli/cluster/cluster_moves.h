@@ -22,8 +22,7 @@ namespace cloakroom {
 [[nodiscard]] Result<std::string> Abandon(const Endpoint& endpoint, const std::string& name);
 /// Migrates slots until each shard has its share. With `stops`, stops all migrations instead.
 [[nodiscard]] Result<std::string> Rebalance(const Endpoint& endpoint, bool stops);
-/// Makes each primary save its part of a consistent backup, named after `pattern`. If a node
-/// runs version 0.2.0 or older, saves the shards one by one instead, which is not consistent.
+/// Makes each primary save its part of a consistent backup, named after `pattern`.
 [[nodiscard]] Result<std::string> BackUp(const Endpoint& endpoint, const std::string& pattern);
 
 /// Values for CLUSTER SET. An empty value leaves that setting unchanged.

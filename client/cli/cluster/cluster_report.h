@@ -52,15 +52,15 @@ struct ClusterReport {
 
   std::string cluster;  // empty: the node is not in a cluster
   uint64_t version = 0;
-  std::string self;       // the id of the reporting node
-  std::string placement;  // empty: the node is too old to report it
+  std::string self;  // the id of the reporting node
+  std::string placement;
   std::vector<Node> nodes;
   std::vector<Shard> shards;
   uint64_t slots_to_move = 0;
   uint64_t move_bytes_left = 0;
   uint64_t move_bytes_per_second = 0;
-  uint64_t move_seconds_left = 0;      // 0: unknown
-  uint64_t failover_timeout_ms = 0;    // 0: the node is too old to report it
+  uint64_t move_seconds_left = 0;  // 0: unknown
+  uint64_t failover_timeout_ms = 0;
   bool moves_stopped = false;          // an operator stopped slot migration
   std::vector<std::string> scattered;  // namespaces with sessions outside their user's shard
   std::vector<Refusal> refusals;

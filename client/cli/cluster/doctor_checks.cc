@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstring>
 #include <fstream>
 #include <iterator>
 #include <map>
@@ -88,6 +89,10 @@ class NodeExam {
     Result<Link> link = Link::Open(endpoint);
     const Result<void> informed = link ? ReadInfo(*link) : tl::unexpected(link.error());
     if (!Checked("the node", informed)) return std::nullopt;
+    if (strverscmp(version().c_str(), kOldestServerVersion) < 0) {
+      Add("unchecked", WithNeededVersion("Cannot check version " + version()), "Upgrade the node");
+      return std::nullopt;
+    }
     if (Checked("the configuration", ReadOptions(*link))) {
       CheckTls();
       if (fields_["cluster-witness"] != "yes") {
@@ -196,14 +201,6 @@ class NodeExam {
       Remark("tls", "OpenSSL 3.0 has slow handshakes, which delays clients that reconnect at once",
              "With thousands of connections, use OpenSSL 3.5 or later, as in Debian 13 and the "
              "container image");
-    // Servers of version 0.3.0 do not warn about expiring certificates, so doctor checks the dates.
-    for (const char* const role : {"server", "client"}) {
-      const std::string field = fmt::format("tls_{}_cert_expires_in_seconds", role);
-      if (!fields_.contains("warning_count") && fields_.contains(field) &&
-          Number(field) < kExpiryNoticeMs / 1000)
-        Add("tls", fmt::format("The {} certificate has expired, or will within a week", role),
-            "Replace its files, and run CONFIG SET tls-auto-reload-interval 60");
-    }
   }
 
   /// Checks that the certificate has the name that the node announces, to which cluster-aware
@@ -227,7 +224,7 @@ class NodeExam {
   void CheckWarnings() {
     if (!fields_.contains("warning_count"))
       return Add("unchecked", "Cannot check certificates, secrets, copy-out and refusals",
-                 "Upgrade the node, and use an account that is not limited to keys or namespaces");
+                 "Use an account that is not limited to keys or namespaces");
     for (int64_t i = 0; i < Number("warning_count"); ++i) {
       const std::string field = fmt::format("warning_{}_", i);
       if (!fields_.contains(field + "kind")) break;
@@ -433,11 +430,6 @@ class NodeExam {
     constexpr const char* kRemedy =
         "Run cloakroom-cli backup create DIR daily, by cloakroom-backup.timer or the chart's "
         "backup.enabled. If that is set up, read its log";
-    if (!fields_.contains("last_backup_time"))
-      return Add(
-          "unchecked",
-          fmt::format("Cannot check backups and disk: version {} does not report them", version()),
-          "Upgrade the node");
     const int64_t taken_s = Number("last_backup_time");
     if (taken_s == 0)
       Add("backups", "There has never been a complete backup", kRemedy);

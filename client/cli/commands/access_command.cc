@@ -94,8 +94,6 @@ Result<std::string> ShowAccess(const Endpoint& endpoint, bool resets, bool json,
       const Result<ReplyTree> reply = node.Ask({command});
       if (reply)
         report.Add(name, *reply);
-      else if (reply.error().message.starts_with("ERR unknown command"))
-        report.failures.emplace(name, fmt::format("{} needs version 0.5.0", command));
       else
         report.failures.emplace(name, reply.error().message);
     }

@@ -107,6 +107,13 @@ void UsePlainHelp(CLI::App& app) {
   for (CLI::App* const command : app.get_subcommands({})) UsePlainHelp(*command);
 }
 
+void RefuseOption(CLI::App& app, const std::string& name, const std::string& successor) {
+  const auto refuse = [name, successor](const CLI::results_t& /*values*/) -> bool {
+    throw CLI::ValidationError(fmt::format("{} was removed: use {}", name, successor));
+  };
+  app.add_option(name, refuse, "")->expected(0, 1)->take_last()->group("");
+}
+
 std::optional<int> ParseArguments(CLI::App& app, const std::vector<std::string>& args) {
   UsePlainHelp(app);
   try {

@@ -11,6 +11,9 @@ namespace cloakroom {
 /// appear as NUMBER or VALUE, unless the option has choices or a `type_name`.
 void UsePlainHelp(CLI::App& app);
 
+/// Makes the removed option `name` a usage error that names its `successor`. The help omits it.
+void RefuseOption(CLI::App& app, const std::string& name, const std::string& successor);
+
 /// Parses `args`, skipping the command name at index 0. Prints any help text or usage error.
 ///   returns  nullopt if the command should run, or else the exit code: 0 after --help, or 2
 [[nodiscard]] std::optional<int> ParseArguments(CLI::App& app,

@@ -199,11 +199,12 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& a
   app.add_option("--import-other-types", other_types, "How to handle functions and module data")
       ->check(CLI::IsMember({"refuse", "skip"}))
       ->capture_default_str();
-  app.add_option("--retry-timeout,--patience", patience_s,
+  app.add_option("--retry-timeout", patience_s,
                  "Seconds to keep retrying while a server is unavailable")
       ->type_name("SECONDS")
       ->check(CLI::Range(0, 86400))
       ->capture_default_str();
+  RefuseOption(app, "--patience", "--retry-timeout");
   app.add_option("--source-user", user, "The account on the source, if the address has none")
       ->type_name("NAME");
   AddTlsOptions(app, tls);

@@ -108,8 +108,6 @@ class TargetConnection {
     if (reply) return reply;
     const Error& error = reply.error();
     if (error.code != Code::kVerbatim || error.message.starts_with("CLUSTERDOWN")) link_.reset();
-    if (error.message.starts_with("ERR unknown command"))
-      return Fail(Code::kVerbatim, "a restore needs version 0.3.0 on all nodes");
     if (error.message.starts_with("NOPERM"))
       return Fail(Code::kVerbatim, "NOPERM a restore needs an account with +@admin");
     return reply;

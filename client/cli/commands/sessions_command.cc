@@ -16,6 +16,8 @@
 namespace cloakroom {
 namespace {
 
+constexpr size_t kReasonBytesMax = 200;
+
 /// The arguments for listing or revoking sessions across a namespace, or by condition.
 struct SearchArguments {
   std::optional<std::string> user;
@@ -50,7 +52,7 @@ void AddSearchOptions(CLI::App& command, incident::SessionFilter::Options& condi
 
 Result<std::string> RevokeMatches(incident::SessionSearch& search, incident::Retrier& retrier,
                                   const SearchArguments& a, const SessionsRequest& request,
-                                  RevocationReason& reason, Dialog& dialog) {
+                                  const std::string& reason, Dialog& dialog) {
   const bool json = request.json;
   if (a.is_dry_run || !a.is_confirmed) {
     TRY(const uint64_t count, search.Count());
@@ -101,18 +103,17 @@ int RunSummary(Conversation& server, const SessionsRequest& request, const std::
 
 /// What is wrong with the combination of the arguments, or "".
 std::string MisuseOf(const SearchArguments& a, const SessionsRequest& request,
-                     const incident::SessionFilter& filter, const RevocationReason& reason) {
+                     const incident::SessionFilter& filter, const std::string& reason) {
   if (a.revokes && !a.user && filter.empty())
     return "revoke needs a USER, or --ip, --before, --since, --acting-as, --agent or --meta";
   if (!request.handles.empty() && !filter.empty()) return "--handle cannot be used with conditions";
-  if (reason.text.size() <= RevocationReason::kBytesMax) return "";
-  return fmt::format("--reason has {} bytes, must be at most {}", reason.text.size(),
-                     RevocationReason::kBytesMax);
+  if (reason.size() <= kReasonBytesMax) return "";
+  return fmt::format("--reason has {} bytes, must be at most {}", reason.size(), kReasonBytesMax);
 }
 
 Result<std::string> RunSearch(Conversation& server, UserNames& names,
                               const SessionsRequest& request, SearchArguments a,
-                              RevocationReason& reason, Dialog& dialog) {
+                              const std::string& reason, Dialog& dialog) {
   if (a.user == "") return Fail(Code::kInvalid, "USER is empty");
   TRY(incident::Retrier retrier, dialog.MakeRetrier(server));
   if (a.user && !request.is_id) {
@@ -144,7 +145,7 @@ int RunSessionsCommand(Conversation& server, const std::vector<std::string>& arg
   SessionsRequest request;
   request.json = json;
   SearchArguments a;
-  RevocationReason reason;
+  std::string reason;
   CLI::App app("Shows and ends the sessions of a user, or those that meet some conditions.",
                "cloakroom-cli [OPTIONS] sessions");
   app.set_help_flag("--help", "Print this help and exit");
@@ -171,7 +172,7 @@ int RunSessionsCommand(Conversation& server, const std::vector<std::string>& arg
   dialog.AddRetryOption(*summary);
   revoke->add_flag("--id", request.is_id, "USER is an id: do not look it up");
   revoke->footer("Without --id, it fails if USER has no session, history, block or record in NS.");
-  revoke->add_option("--reason", reason.text, "Why, for the history and the audit log")
+  revoke->add_option("--reason", reason, "Why, for the history and the audit log")
       ->type_name("TEXT");
   CLI::Option* const handles = revoke->add_option("--handle")
                                    ->description("End only this session; may be repeated")
@@ -209,7 +210,6 @@ int RunSessionsCommand(Conversation& server, const std::vector<std::string>& arg
                                    : ended->parsed()
                                        ? ShowEndedSessions(server, names, request, warn)
                                        : RevokeAndShowSessions(server, names, request, reason);
-  if (reason.is_dropped) warn("the reason was not recorded: that needs Cloakroom 0.7.0 or later");
   return dialog.Finish(text);
 }
 

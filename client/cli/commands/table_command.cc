@@ -48,11 +48,12 @@ CLI::App* AddTableCommand(CLI::App& app, const char* name, const char* help, Tab
                    "Number of connections for writes; default: depends on the number of shards")
       ->check(CLI::Range(1, 512));
   command
-      ->add_option("--retry-timeout,--patience", a.patience_s,
+      ->add_option("--retry-timeout", a.patience_s,
                    "Seconds to keep retrying while a server is unavailable")
       ->type_name("SECONDS")
       ->check(CLI::Range(0, 86'400))
       ->capture_default_str();
+  RefuseOption(*command, "--patience", "--retry-timeout");
   return command;
 }
 

@@ -1,12 +1,34 @@
 #include "client/cli/connection/calls.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <utility>
 
 namespace cloakroom {
 
+std::string WithNeededVersion(std::string_view message) {
+  return fmt::format("{}. This needs Cloakroom {} or later on all nodes",
+                     message.substr(0, message.find_last_not_of(" .") + 1), kOldestServerVersion);
+}
+
+bool IsUnknownToNode(std::string_view error) {
+  // A PARTIAL quotes the error of the shard that has failed.
+  if (error.starts_with("PARTIAL "))
+    error.remove_prefix(std::min(error.find("ERR "), error.size()));
+  return error.starts_with("ERR unknown command") || error.starts_with("ERR unknown subcommand") ||
+         error.starts_with("ERR unknown option") ||
+         error.starts_with("ERR wrong number of arguments");
+}
+
+tl::unexpected<Error> ErrorOfReply(std::string_view reply) {
+  return Fail(Code::kVerbatim, "{}",
+              IsUnknownToNode(reply) ? WithNeededVersion(reply) : std::string(reply));
+}
+
 Result<std::string> TextOf(Result<ReplyPtr> answered) {
   TRY(const ReplyPtr reply, std::move(answered));
-  if (reply->type == REDIS_REPLY_ERROR) return Fail(Code::kVerbatim, "{}", TextIn(*reply));
+  if (reply->type == REDIS_REPLY_ERROR) return ErrorOfReply(TextIn(*reply));
   return std::string(TextIn(*reply));
 }
 

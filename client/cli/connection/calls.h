@@ -19,6 +19,16 @@ namespace cloakroom {
   return {reply.element, reply.elements};
 }
 
+/// The oldest version of a server that the tool works with.
+inline constexpr const char* kOldestServerVersion = "0.7.0";
+/// Appends the sentence that asks for kOldestServerVersion to an error message.
+[[nodiscard]] std::string WithNeededVersion(std::string_view message);
+/// Whether an error reply says that a node does not know the command or one of its options.
+[[nodiscard]] bool IsUnknownToNode(std::string_view error);
+/// Converts the error reply to one of the tool's own commands to a kVerbatim error. If the command
+/// IsUnknownToNode, the message also names the version that the tool needs.
+[[nodiscard]] tl::unexpected<Error> ErrorOfReply(std::string_view reply);
+
 /// Returns a reply's text, converting an error reply to an Error.
 [[nodiscard]] Result<std::string> TextOf(Result<ReplyPtr> answered);
 /// Sends a command and returns the text of its reply.

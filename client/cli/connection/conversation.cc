@@ -7,6 +7,7 @@
 #include <array>
 #include <cstdlib>
 
+#include "client/cli/connection/calls.h"
 #include "redis_compat/command/args.h"
 #include "redis_compat/resp/inline_args.h"
 #include "redis_compat/resp/reply_scanner.h"
@@ -22,9 +23,9 @@ Endpoint LoggedIn(Endpoint endpoint, const Conversation::ArgList& auth) {
 
 }  // namespace
 
-bool IsUnsupported(std::string_view error) {
-  return error.find("ERR unknown option '") != error.npos ||
-         error.find(" on all nodes: upgrade ") != error.npos;
+Conversation::ArgList WithReason(Conversation::ArgList args, const std::string& reason) {
+  if (!reason.empty()) args.insert(args.end(), {"REASON", reason});
+  return args;
 }
 
 bool IsEndless(const Conversation::ArgList& args) {
@@ -58,7 +59,7 @@ Result<ReplyTree> Conversation::Ask(const ArgList& args) {
     return true;
   };
   TRY(const bool accepted, Say(args, keep));
-  if (!accepted) return Fail(Code::kVerbatim, "{}", last.text);
+  if (!accepted) return ErrorOfReply(last.text);
   return last;
 }
 

@@ -34,7 +34,7 @@ class Conversation {
   [[nodiscard]] Result<bool> Say(const ArgList& args, FunctionRef<bool(ReplyTree)> show);
 
   /// Sends a command that has exactly one reply, and returns that reply.
-  ///   errors  see Say; kVerbatim for an error reply
+  ///   errors  see Say; ErrorOfReply for an error reply
   [[nodiscard]] Result<ReplyTree> Ask(const ArgList& args);
 
   /// Drops the connection if the server has closed it, so that the next command reconnects.
@@ -68,8 +68,9 @@ class Conversation {
   std::optional<Open> open_;
 };
 
-/// Whether an error reply says that a node is too old for an option of the command.
-[[nodiscard]] bool IsUnsupported(std::string_view error);
+/// Adds the option REASON to a command that ends sessions, unless `reason` is empty.
+[[nodiscard]] Conversation::ArgList WithReason(Conversation::ArgList args,
+                                               const std::string& reason);
 
 /// Whether the command produces an endless stream of replies.
 [[nodiscard]] bool IsEndless(const Conversation::ArgList& args);

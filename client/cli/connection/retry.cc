@@ -2,12 +2,15 @@
 
 #include <algorithm>
 
+#include "client/cli/connection/calls.h"
+
 namespace cloakroom {
 
 bool IsTransientReply(std::string_view error) {
   constexpr std::string_view kCodes[] = {"TRYAGAIN", "UNCERTAIN", "CLUSTERDOWN", "PARTIAL",
                                          "LOADING",  "BUSY",      "MASTERDOWN",  "NOREPLICAS"};
-  return std::ranges::count(kCodes, error.substr(0, error.find(' '))) > 0;
+  return std::ranges::count(kCodes, error.substr(0, error.find(' '))) > 0 &&
+         !IsUnknownToNode(error);
 }
 
 Result<void> FailureStreak::Add(TimeMs now_ms, TimeMs patience_ms, std::string_view reason) {

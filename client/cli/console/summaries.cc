@@ -54,11 +54,9 @@ void Summaries::Take(const std::shared_ptr<Step>& step, const Replies& replies) 
   incident::LoginSummary& summary = *step->summary;
   const int64_t took_us = clock_.MonotonicUs() - step->asked_us;
   const ReplyTree reply = TreeOf(*replies->front());
-  if (reply.is_error()) {
-    if (!summary.FallBack(reply.text)) return Pause(*step, reply);
-  } else if (const Result<void> taken = summary.Take(reply, took_us); !taken) {
+  if (reply.is_error()) return Pause(*step, reply);
+  if (const Result<void> taken = summary.Take(reply, took_us); !taken)
     return Pause(*step, ReplyTree{ReplyKind::kError, taken.error().message});
-  }
   if (summary.share() == 1) return step->done(summary.Report());
   step->asked_us = clock_.MonotonicUs();
   if (step->asked_us >= step->until_us) {

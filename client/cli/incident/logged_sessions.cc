@@ -9,7 +9,7 @@
 namespace cloakroom::incident {
 
 Result<uint64_t> RevokeLoggedSessions(Retrier& server, const std::vector<std::string>& paths,
-                                      const AuditQuery& query, RevocationReason& reason,
+                                      const AuditQuery& query, const std::string& reason,
                                       FunctionRef<void(const std::string&)> warn) {
   std::map<std::string, std::set<std::string>> handles;
   const auto collect = [&](const AuditRecord& record) {
@@ -28,7 +28,7 @@ Result<uint64_t> RevokeLoggedSessions(Retrier& server, const std::vector<std::st
       Conversation::ArgList args = {"SESSION.REVOKE", *query.ns, user, "HANDLE",
                                     std::to_string(count)};
       for (size_t i = 0; i < count; ++i) args.push_back(left.extract(left.begin()).value());
-      TRY(const ReplyTree reply, server.Ask(args, &reason));
+      TRY(const ReplyTree reply, server.Ask(WithReason(args, reason)));
       ended += reply.Number();
     }
   }

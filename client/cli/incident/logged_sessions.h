@@ -16,7 +16,7 @@ namespace cloakroom::incident {
 [[nodiscard]] Result<uint64_t> RevokeLoggedSessions(Retrier& server,
                                                     const std::vector<std::string>& paths,
                                                     const AuditQuery& query,
-                                                    RevocationReason& reason,
+                                                    const std::string& reason,
                                                     FunctionRef<void(const std::string&)> warn);
 
 }  // namespace cloakroom::incident

@@ -93,15 +93,9 @@ LoginSummary::LoginSummary(std::string ns, TimeMs now, TimeMs since)
       day_(now, 60 * kChartMinuteMs, 24) {}
 
 std::vector<std::string> LoginSummary::NextCommand() const {
-  std::vector<std::string> args = {"SESSION.SCAN",         ns_,  "CURSOR", cursor_, "COUNT",
-                                   std::to_string(count_), "ALL"};
   const TimeMs earliest = std::max<TimeMs>(std::min(since_, day_.start), 0);
-  if (is_brief_) args.insert(args.end(), {"LOGINS", "SINCE", std::to_string(earliest)});
-  return args;
-}
-
-bool LoginSummary::FallBack(std::string_view error) {
-  return IsUnsupported(error) && std::exchange(is_brief_, false);
+  return {"SESSION.SCAN",         ns_,   "CURSOR", cursor_, "COUNT",
+          std::to_string(count_), "ALL", "LOGINS", "SINCE", std::to_string(earliest)};
 }
 
 Result<void> LoginSummary::Take(const ReplyTree& reply, int64_t took_us) {
@@ -133,23 +127,19 @@ LoginSummary::Login LoginSummary::LoginOf(const ReplyTree& session) {
   constexpr size_t kJoinedItems = 5;
   if (const auto& parts = session.elements; parts.size() == kJoinedItems)
     return {parts[0].text, parts[1].text, parts[2].Number(), parts[3].text, parts[4].text};
-  if (std::string_view rest = session.text; !rest.empty()) {
-    // Each item begins with a separator that occurs in no item.
-    const auto take = [&rest, separator = rest.front()] {
-      const size_t end = std::min(rest.find(separator, 1), rest.size());
-      const std::string_view item = std::exchange(rest, rest.substr(end)).substr(0, end);
-      return item.empty() ? item : item.substr(1);
-    };
-    Login login{.handle = take(), .user = take()};
-    static_cast<void>(ParseInteger(take(), login.time));
-    login.address = take();
-    login.agent = take();
-    return login;
-  }
-  const ReplyTree& meta = session["meta"];
-  return {session["handle"].text, session["user"].text,
-          std::min(session["created"].Number(), session["auth_at"].Number()), meta["ip"].text,
-          meta["agent"].text};
+  std::string_view rest = session.text;
+  if (rest.empty()) return {};
+  // Each item begins with a separator that occurs in no item.
+  const auto take = [&rest, separator = rest.front()] {
+    const size_t end = std::min(rest.find(separator, 1), rest.size());
+    const std::string_view item = std::exchange(rest, rest.substr(end)).substr(0, end);
+    return item.empty() ? item : item.substr(1);
+  };
+  Login login{.handle = take(), .user = take()};
+  static_cast<void>(ParseInteger(take(), login.time));
+  login.address = take();
+  login.agent = take();
+  return login;
 }
 
 void LoginSummary::Add(const Login& login) {

@@ -25,8 +25,6 @@ class LoginSummary {
   /// `took_us` is how long the reply took to arrive.
   ///   errors  kVerbatim  the reply is not a page
   [[nodiscard]] Result<void> Take(const ReplyTree& reply, int64_t took_us);
-  /// Whether `error` came from an older node, so that NextCommand now asks in a way that it knows.
-  [[nodiscard]] bool FallBack(std::string_view error);
 
   /// The progress, which is 1 when the summary is complete.
   [[nodiscard]] double share() const { return share_; }
@@ -60,7 +58,6 @@ class LoginSummary {
   const std::string ns_;
   const TimeMs since_;
   std::string cursor_ = "0";
-  bool is_brief_ = true;  // the server has the option LOGINS
   int64_t count_ = 1;
   int64_t pages_ = 0;
   int64_t round_trip_us_ = INT64_MAX;

@@ -29,14 +29,14 @@ double ShareBefore(const ReplyTree& cursor) {
 Retrier::Retrier(Options options)
     : options_(std::move(options)), server_(WithReplyTimeout(options_.find_node())) {}
 
-Result<ReplyTree> Retrier::Ask(const Conversation::ArgList& args, RevocationReason* reason) {
+Result<ReplyTree> Retrier::Ask(const Conversation::ArgList& args) {
   const auto check_interrupt = [this]() -> Result<void> {
     if (options_.is_interrupted()) return Fail(Code::kUnavailable, "interrupted");
     return {};
   };
   ReplyTree reply;
   const auto attempt = [&]() -> Result<void> {
-    TRY(reply, reason != nullptr ? reason->Ask(server_, args) : server_.Ask(args));
+    TRY(reply, server_.Ask(args));
     return {};
   };
   const auto pause = [&](const Error& error) {
@@ -48,22 +48,15 @@ Result<ReplyTree> Retrier::Ask(const Conversation::ArgList& args, RevocationReas
   };
   TRY_VOID(check_interrupt());
   UvClock clock;
-  Result<void> done = Retry(clock, options_.patience_ms, attempt, pause);
-  if (!done && done.error().message.starts_with("ERR unknown")) {
-    const bool is_since = done.error().message.starts_with("ERR unknown option 'SINCE'");
-    done.error().message.insert(0, is_since ? "--since needs Cloakroom 0.7.0 or later: "
-                                            : "this needs Cloakroom 0.4.0 or later: ");
-  }
-  TRY_VOID(done);
+  TRY_VOID(Retry(clock, options_.patience_ms, attempt, pause));
   return reply;
 }
 
 Result<void> Retrier::ForEachPage(Conversation::ArgList args,
-                                  FunctionRef<Result<void>(ReplyTree& page, double done)> take,
-                                  RevocationReason* reason) {
+                                  FunctionRef<Result<void>(ReplyTree& page, double done)> take) {
   args.insert(args.end(), {"CURSOR", "0"});
   do {
-    TRY(ReplyTree reply, Ask(args, reason));
+    TRY(ReplyTree reply, Ask(args));
     if (reply.elements.size() != 2)
       return Fail(Code::kVerbatim, "{} did not return a cursor", args.front());
     args.back() = reply.elements[0].text;

@@ -4,7 +4,6 @@
 #include <string>
 
 #include "client/cli/connection/conversation.h"
-#include "client/cli/connection/revocation_reason.h"
 #include "store/base/time.h"
 
 namespace cloakroom::incident {
@@ -27,17 +26,14 @@ class Retrier {
 
   explicit Retrier(Options options);
 
-  /// `reason` is for a command that ends sessions.
   ///   errors  kVerbatim     the server has refused the command
   ///           kUnavailable  it has failed for `patience_ms`, or the user has interrupted it
-  [[nodiscard]] Result<ReplyTree> Ask(const Conversation::ArgList& args,
-                                      RevocationReason* reason = nullptr);
+  [[nodiscard]] Result<ReplyTree> Ask(const Conversation::ArgList& args);
 
   /// Sends `args` with each cursor from 0 on, and passes the second part of each reply to `take`,
   /// with the share of the slots that is done. For errors, see Ask.
   [[nodiscard]] Result<void> ForEachPage(
-      Conversation::ArgList args, FunctionRef<Result<void>(ReplyTree& page, double done)> take,
-      RevocationReason* reason = nullptr);
+      Conversation::ArgList args, FunctionRef<Result<void>(ReplyTree& page, double done)> take);
 
   /// Whether a command was repeated, so that a count in its reply may lack the first attempt.
   [[nodiscard]] bool has_repeated() const { return has_repeated_; }

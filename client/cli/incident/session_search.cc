@@ -81,7 +81,7 @@ Result<uint64_t> SessionSearch::Count() {
   return Scan("counting", [](std::vector<ReplyTree>& /*sessions*/) { return Result<void>(); });
 }
 
-Result<SessionSearch::Revocation> SessionSearch::Revoke(RevocationReason& reason) {
+Result<SessionSearch::Revocation> SessionSearch::Revoke(const std::string& reason) {
   Revocation revocation;
   if (const Result<void> done = EndAndVerify(reason, revocation); !done)
     return Fail(done.error().code, "matches may be left after ending {}: {}",
@@ -89,7 +89,7 @@ Result<SessionSearch::Revocation> SessionSearch::Revoke(RevocationReason& reason
   return revocation;
 }
 
-Result<void> SessionSearch::EndAndVerify(RevocationReason& reason, Revocation& revocation) {
+Result<void> SessionSearch::EndAndVerify(const std::string& reason, Revocation& revocation) {
   // If the account may not read the server's clock, assume that all matching sessions predate the
   // revocation.
   const TimeMs start = ServerTime(server_).value_or(kDeadlineMax);
@@ -109,14 +109,14 @@ Result<void> SessionSearch::EndAndVerify(RevocationReason& reason, Revocation& r
   return Fail(Code::kUnavailable, "{} still matched after {} passes", left, kRevocationPassesMax);
 }
 
-Result<void> SessionSearch::EndMatches(RevocationReason& reason, uint64_t& ended) {
+Result<void> SessionSearch::EndMatches(const std::string& reason, uint64_t& ended) {
   if (user_) {
     const auto end_by_handle = [&](const std::vector<ReplyTree>& sessions) -> Result<void> {
       if (sessions.empty()) return {};
       Conversation::ArgList args = {"SESSION.REVOKE", ns_, *user_, "HANDLE",
                                     std::to_string(sessions.size())};
       for (const ReplyTree& session : sessions) args.push_back(session["handle"].text);
-      TRY(const ReplyTree count, server_.Ask(args, &reason));
+      TRY(const ReplyTree count, server_.Ask(WithReason(args, reason)));
       ended += count.Number();
       return {};
     };
@@ -130,7 +130,7 @@ Result<void> SessionSearch::EndMatches(RevocationReason& reason, uint64_t& ended
     return Result<void>();
   };
   // Revoke many sessions per call, because each call waits for an fsync.
-  return server_.ForEachPage(Command("SESSION.REVOKEMATCH", "5000"), add, &reason);
+  return server_.ForEachPage(WithReason(Command("SESSION.REVOKEMATCH", "5000"), reason), add);
 }
 
 Result<uint64_t> SessionSearch::Scan(const char* stage,

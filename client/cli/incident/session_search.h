@@ -35,7 +35,7 @@ class SessionSearch {
   [[nodiscard]] Result<uint64_t> Count();
   /// Ends every match that exists now, and verifies that.
   ///   errors  kUnavailable  matches are left after several passes
-  [[nodiscard]] Result<Revocation> Revoke(RevocationReason& reason);
+  [[nodiscard]] Result<Revocation> Revoke(const std::string& reason);
 
  private:
   [[nodiscard]] Conversation::ArgList Command(const char* name, const char* count) const;
@@ -43,8 +43,8 @@ class SessionSearch {
   [[nodiscard]] Result<uint64_t> Scan(const char* stage,
                                       FunctionRef<Result<void>(std::vector<ReplyTree>&)> take);
   /// Runs one pass, and adds to `ended` even if it fails.
-  [[nodiscard]] Result<void> EndMatches(RevocationReason& reason, uint64_t& ended);
-  [[nodiscard]] Result<void> EndAndVerify(RevocationReason& reason, Revocation& revocation);
+  [[nodiscard]] Result<void> EndMatches(const std::string& reason, uint64_t& ended);
+  [[nodiscard]] Result<void> EndAndVerify(const std::string& reason, Revocation& revocation);
 
   Retrier& server_;
   Meter& meter_;

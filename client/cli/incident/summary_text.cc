@@ -69,10 +69,8 @@ Result<std::string> SummarizeLogins(Retrier& server, Meter& meter, const std::st
   meter.Begin("counting");
   while (summary.share() < 1) {
     const int64_t asked_us = clock.MonotonicUs();
-    const Result<ReplyTree> page = server.Ask(summary.NextCommand());
-    if (!page && summary.FallBack(page.error().message)) continue;
-    if (!page) return tl::unexpected(page.error());
-    TRY_VOID(summary.Take(*page, clock.MonotonicUs() - asked_us));
+    TRY(const ReplyTree page, server.Ask(summary.NextCommand()));
+    TRY_VOID(summary.Take(page, clock.MonotonicUs() - asked_us));
     meter.Reach(summary.share(), summary.scanned());
   }
   return json ? ReplyText(summary.Report(), ReplyForm::kJson) : ReportText(summary.Report());

@@ -93,13 +93,8 @@ std::string Whose(const SessionsRequest& request) {
   return PrintableText(fmt::format("of {} in {}", request.user, request.ns));
 }
 
-/// Calls SESSION.ENDED with WITHCUT. Falls back to the plain command on older nodes, which cannot
-/// report whether the history is truncated.
 Result<ReplyTree> HistoryOfUser(Conversation& server, const SessionsRequest& request) {
-  Result<ReplyTree> history = server.Ask({"SESSION.ENDED", request.ns, request.user, "WITHCUT"});
-  if (history || !history.error().message.starts_with("ERR")) return history;
-  TRY(ReplyTree sessions, server.Ask({"SESSION.ENDED", request.ns, request.user}));
-  return ReplyTree{ReplyKind::kMap, "", {{ReplyKind::kString, "sessions"}, std::move(sessions)}};
+  return server.Ask({"SESSION.ENDED", request.ns, request.user, "WITHCUT"});
 }
 
 struct RevokedSessions {
@@ -108,7 +103,7 @@ struct RevokedSessions {
 };
 
 Result<RevokedSessions> RevokeOfUser(Conversation& server, const SessionsRequest& request,
-                                     RevocationReason& reason) {
+                                     const std::string& reason) {
   // Revoke the sessions even if listing them fails for lack of permission or because a shard is
   // unreachable.
   Result<ReplyTree> listed = AllSessions(server, request);
@@ -123,7 +118,7 @@ Result<RevokedSessions> RevokeOfUser(Conversation& server, const SessionsRequest
       return std::ranges::count(request.handles, each["handle"].text) == 0;
     });
   }
-  TRY(const ReplyTree reply, reason.Ask(server, args));
+  TRY(const ReplyTree reply, server.Ask(WithReason(args, reason)));
   return RevokedSessions{reply.Number(), std::move(sessions)};
 }
 
@@ -201,7 +196,7 @@ Result<std::string> ShowEndedSessions(Conversation& server, UserNames& names,
 }
 
 Result<std::string> RevokeAndShowSessions(Conversation& server, UserNames& names,
-                                          SessionsRequest request, RevocationReason& reason) {
+                                          SessionsRequest request, const std::string& reason) {
   RevokedSessions revoked;
   // The server remembers the name of a revocation, so a name without sessions is looked up first.
   // If they cannot be listed, only the revocation can tell whether the name is an id.

@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "client/cli/connection/conversation.h"
-#include "client/cli/connection/revocation_reason.h"
 #include "client/cli/format/text_layout.h"
 #include "client/cli/shell/user_names.h"
 
@@ -39,6 +38,6 @@ void AppendUseRows(const ReplyTree& session, size_t device_column, std::vector<T
                                                     FunctionRef<void(const std::string&)> warn);
 [[nodiscard]] Result<std::string> RevokeAndShowSessions(Conversation& server, UserNames& names,
                                                         SessionsRequest request,
-                                                        RevocationReason& reason);
+                                                        const std::string& reason);
 
 }  // namespace cloakroom

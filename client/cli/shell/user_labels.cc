@@ -79,12 +79,7 @@ Result<LabelledUsers> FindByLabel(Conversation& server, const std::string& ns,
     found.caveat = fmt::format("only logged-in users were searched by label, because {}", why);
     return found;
   };
-  const Result<void> live = scanner.Scan({"LABEL", text}, found);
-  if (!live && IsUnsupported(live.error().message)) {
-    TRY_VOID(scanner.Scan({}, found));
-    return only_live("a search of the history needs version 0.7.0 on all nodes");
-  }
-  TRY_VOID(live);
+  TRY_VOID(scanner.Scan({"LABEL", text}, found));
   if (!found.caveat.empty()) return found;
   const Result<void> ended = scanner.Scan({"ENDED", "LABEL", text}, found);
   if (ended) return found;

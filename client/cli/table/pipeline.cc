@@ -120,7 +120,7 @@ tl::unexpected<Error> ServerRefuses(const redisReply& reply) {
   if (TextIn(reply).starts_with("MOVED"))
     return Fail(Code::kUnavailable,
                 "this is a cluster-client-port; use the main port of the node, its setting `port`");
-  return Fail(Code::kVerbatim, "{}", TextIn(reply));
+  return ErrorOfReply(TextIn(reply));
 }
 
 Result<void> RaiseSequence(const Target& target, int64_t id) {

@@ -99,8 +99,7 @@ Result<Verdict> RowJobs::TakeError(Job& job, const redisReply& reply) const {
     return Refuse(job, rest.substr(0, rest.find(' ')),
                   fmt::format("another user has this value: {}", text));
   }
-  if (text.starts_with("TOOBIG") ||
-      (text.starts_with("ERR ") && !text.starts_with("ERR unknown command")))
+  if (text.starts_with("TOOBIG") || (text.starts_with("ERR ") && !IsUnknownToNode(text)))
     return Refuse(job, "", text);
   return ServerRefuses(reply);
 }

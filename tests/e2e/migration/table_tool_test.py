@@ -212,7 +212,32 @@ class OneServer(TableCase):
     def test_import_does_not_deadlock_on_large_requests_and_replies(self) -> None:
         for letter in "ab":
             self.load("users", "id,v\n" + "".join(f"{i},{letter * 60_000}\n" for i in range(600)),
-                      "--update", "--patience", "0")
+                      "--update", "--retry-timeout", "0")
+
+    def test_import_writes_nothing_until_it_is_told_the_encoding(self) -> None:
+        text = users_csv(10_000) + "0,l@example.org,Łukasz Żółć\n"
+        (self.folder / "in.csv").write_text(text, encoding="cp1250")
+        for source in ("in.csv", "-"):
+            done = subprocess.run(self.command("import", "users", "web", source), cwd=self.folder,
+                                  input=text.encode("cp1250"), capture_output=True, timeout=300)
+            self.assertEqual(done.returncode, 1)
+            self.assertRegex(done.stderr, b"line 10002 is not UTF-8.*pass --encoding")
+        self.assertEqual(self.client.call("USER.COUNT", "web"), 0)
+        self.assertEqual(self.client.call("ID.NEXT", "web"), 1)
+        self.assertEqual(os.listdir(self.folder), ["in.csv"])
+        subprocess.run(self.command("import", "users", "web", "-", "--encoding", "windows-1250"),
+                       input=text.encode("cp1250"), capture_output=True, timeout=300, check=True)
+        self.assertEqual(self.client.call("USER.COUNT", "web"), 10_001)
+        self.assertEqual(self.user(0), {"email": "l@example.org", "username": "Łukasz Żółć"})
+
+    def test_removed_option_names_its_successor(self) -> None:
+        for words in (["table", "check", "users", "web", "--patience", "5"],
+                      ["table", "import", "users", "web", "-", "--patience"],
+                      ["copy-in", "--patience=5", f"127.0.0.1:{self.server.port}"]):
+            done = subprocess.run([*self.command()[:-1], *words], stdin=subprocess.DEVNULL,
+                                  capture_output=True, timeout=300)
+            self.assertEqual(done.returncode, 2)
+            self.assertIn(b"--patience was removed: use --retry-timeout", done.stderr)
 
     def test_import_advances_the_id_sequence_past_numeric_ids(self) -> None:
         self.load("users", f"id\nana\n007\n{ID_MAX + 1}\n")

@@ -1,6 +1,5 @@
 """The pages of `cloakroom-cli console`, in Chromium."""
 
-import os
 import pathlib
 import re
 import signal
@@ -415,7 +414,7 @@ class Pages(PagesCase):
         self.assertEqual(page.texts(".notice") + page.errors(), [])
         page.execute_script(FAKE_REPLIES, packed("ACCESS.LIST"),
                             [{"error": packed("ERR unknown command 'ACCESS.LIST'")}] * 100)
-        page.sees("this server is too old")
+        page.sees("'ACCESS.LIST'. This needs Cloakroom 0.7.0 or later on all nodes")
 
     def test_console_edits_a_session_policy(self):
         port, call = single_server(self)
@@ -436,29 +435,6 @@ class Pages(PagesCase):
         page.sees("Saved.")
         page.click("← All applications")
         page.sees("15 minutes Absolute timeout 30 days Sessions per user 7, then reject")
-        self.assertEqual(page.errors(), [])
-
-    def test_console_works_with_a_server_that_cannot_block_users(self):
-        """CLOAKROOM_OLD_BUILD may name a folder with the cloakroom-server of 0.3.0."""
-        old = os.environ.get("CLOAKROOM_OLD_BUILD")
-        hidden = [word for name in ("block", "unblock", "blocked")
-                  for word in ("--rename-command", f"session.{name}", f"hidden.{name}")]
-        port, call = single_server(self, *([] if old else hidden),
-                                   binary=old and f"{old}/cloakroom-server")
-        populate(call)
-        page = self.open(port)
-        self.log_in("admin")
-        page.sees("Logged in", "td .badge")
-        self.find("1", "Kiosk")
-        self.assertNotIn("lock", page.text("main"))
-        page.click("Sessions")
-        page.sees("of 2 sessions")
-        page.sees("Filters need version 0.4.0" if old else "End all matches")
-        page.shoot("console-old")
-        page.click("Applications")
-        page.click("View and edit the full policy")
-        page.fill(idle="15min\n")
-        page.sees("Saved.")
         self.assertEqual(page.errors(), [])
 
     def test_console_escapes_html_and_hides_what_the_account_may_not_see(self):

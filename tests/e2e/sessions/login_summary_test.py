@@ -68,12 +68,10 @@ class Summary(SupportCase):
         self.assertEqual(rows(self.result("sessions", "summary", "web"), "addresses"),
                          [("::1", 1, 1)])
 
-    def test_older_server_is_read_in_full_and_a_repeated_session_counts_once(self) -> None:
-        session = b"*10\r\n" + encode(["user", "ana", "handle", "h", "created", 999_000, "auth_at",
-                                       999_000, "meta"])[4:] + encode(["ip", "192.0.2.1"])
+    def test_repeated_session_counts_once(self) -> None:
+        session = encode(["h", "ana", 999_000, "192.0.2.1", ""])
         pages = [b"*2\r\n$1\r\n%d\r\n*1\r\n%s" % (cursor, session) for cursor in (5, 0)]
-        self.use_scripted_node(
-            {"SESSION.SCAN": [b"-ERR unknown option 'LOGINS', must be COUNT\r\n", *pages]})
+        self.use_scripted_node({"SESSION.SCAN": pages})
         self.assertEqual(rows(self.result("sessions", "summary", "web"), "addresses"),
                          [("192.0.2.1", 1, 1)])
 

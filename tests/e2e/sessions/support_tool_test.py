@@ -201,11 +201,14 @@ class Reasons(SupportCase):
         lines_of(self.client, str(self.home))
         self.assertEqual(self.cli("audit", str(self.home / "audit.log")).count(" detail="), 3)
 
-    def test_older_server_revokes_without_the_reason(self) -> None:
-        self.use_scripted_node(
-            {"SESSION.REVOKE": [b"-ERR unknown option 'REASON', must be ALL\r\n", b":2\r\n"]})
-        self.assertRegex(self.cli("sessions", "revoke", "web", "1", "--reason", "lost"),
-                         "Ended 2 sessions.*\n.*the reason was not recorded")
+    def test_unknown_option_names_the_needed_version_and_is_not_sent_again(self) -> None:
+        for error in (b"ERR unknown option 'REASON'", b"PARTIAL 1 of 2 shards: ERR unknown option"):
+            self.use_scripted_node({name: [b"-%s\r\n" % error, b":2\r\n"]
+                                    for name in ("SESSION.REVOKE", "SESSION.REVOKEMATCH")})
+            for words in (["1", "--id"], ["--before", "now", "--yes"]):
+                self.assertIn(
+                    f"{error.decode()}. This needs Cloakroom 0.7.0 or later on all nodes",
+                    self.cli("sessions", "revoke", "web", *words, "--reason", "lost", code=1))
 
     def test_renewal_of_a_drop_in_store_does_not_read_as_a_logout(self) -> None:
         self.call("SESSION.DESTROY", token := self.labelled(1, ""))

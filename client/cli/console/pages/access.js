@@ -1,7 +1,7 @@
 // The Access page, which merges the ACCESS.LIST replies of all nodes.
 
 import { address } from './cluster.js';
-import { askEach, isDenied, isUnsupported, named } from './store.js';
+import { askEach, isDenied, named } from './store.js';
 import { card, failure, h, live, number, table } from './view.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
@@ -9,10 +9,7 @@ import { card, failure, h, live, number, table } from './view.js';
 
 const REFRESH_MS = 2000;
 
-/**
- * Whether the account is denied ACCESS.LIST. Asks all nodes, because an old one may not know the
- * command.
- */
+/** Whether the account is denied ACCESS.LIST, and no node allows it. */
 export async function lacksAccessList() {
   const replies = (await askEach([['ACCESS.LIST']]).catch(() => [])).map(([reply]) => reply);
   return replies.some(isDenied) && !replies.some(Array.isArray);
@@ -50,8 +47,7 @@ function merged(nodes) {
 /** @param {NodeReply} node */
 function nodeFailure([name, reply]) {
   if (Array.isArray(reply)) return null;
-  const cause = !reply ? 'has not answered.'
-    : isUnsupported(reply) ? 'is too old. It needs version 0.5.0.' : `replied ${reply.message}`;
+  const cause = !reply ? 'has not answered.' : `replied ${reply.message}`;
   return failure(null, `The list is incomplete: ${name} ${cause}`);
 }
 

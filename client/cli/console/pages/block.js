@@ -1,6 +1,6 @@
 // Shows whether a user is blocked and why, and sets or lifts the block.
 
-import { mayIn, verdict } from './rights.js';
+import { mayIn } from './rights.js';
 import { attempt, named, read } from './store.js';
 import {
   TIME_UNITS, action, card, confirmThen, count, date, facts, failure, field, form, h, make, moment,
@@ -101,7 +101,6 @@ export function accessCard(user, loaded, sessionsEnded) {
   const { ns, id } = user;
   const place = make('div.access.stack', { tabindex: -1 });
   async function show() {
-    if (await verdict(ns, 'seeBlocks') === 'unsupported') return;
     const [reply, mayBlock, mayUnblock] =
       await Promise.all([blockOf(user), mayIn(ns, 'block'), mayIn(ns, 'unblock')]);
     const block = Array.isArray(reply) ? named(reply) : undefined;

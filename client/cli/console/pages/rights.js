@@ -1,6 +1,6 @@
-// Detects the account's permissions and the server's features, using commands that change nothing.
+// Detects the account's permissions, using commands that change nothing.
 
-import { ask, attempt, isDenied, isUnsupported } from './store.js';
+import { ask, attempt, isDenied } from './store.js';
 
 // Permission probes. They have no effect, because an empty namespace name is never valid.
 export const TRIALS = {
@@ -22,7 +22,6 @@ export const TRIALS = {
 export async function lacks(commands) {
   for (const command of commands) {
     const [reply] = await ask([command]).catch(() => []);
-    if (isUnsupported(reply)) continue;
     if (!isDenied(reply) || !reply.message.includes(' to run ')) return false;
   }
   return true;
@@ -43,21 +42,16 @@ const NAMESPACE_TRIALS = {
   unblock: ['SESSION.UNBLOCK', ''],
 };
 
-/** @typedef {'allowed' | 'denied' | 'unsupported'} Verdict */
 /**
  * Caches the results of permission probes, because ACL LOG records each denial.
- * @type {Map<string, Promise<Verdict>>}
+ * @type {Map<string, Promise<boolean>>}
  */
-const verdicts = new Map();
+const permissions = new Map();
 
 /** @param {string} ns @param {keyof typeof NAMESPACE_TRIALS} right */
-export function verdict(ns, right) {
+export function mayIn(ns, right) {
   const [key, [name, ...rest]] = [`${right} ${ns}`, NAMESPACE_TRIALS[right]];
-  const result = verdicts.get(key) ?? attempt(name, ns, ...rest)
-    .then(reply => isDenied(reply) ? 'denied' : isUnsupported(reply) ? 'unsupported' : 'allowed');
-  verdicts.set(key, result);
+  const result = permissions.get(key) ?? attempt(name, ns, ...rest).then(reply => !isDenied(reply));
+  permissions.set(key, result);
   return result;
 }
-
-/** @param {string} ns @param {keyof typeof NAMESPACE_TRIALS} right */
-export const mayIn = async (ns, right) => await verdict(ns, right) === 'allowed';

@@ -3,10 +3,10 @@
 import { endMatches } from './end_matches.js';
 import { sessionsAddress } from './names.js';
 import { pagedList } from './paged_list.js';
-import { mayIn, verdict } from './rights.js';
+import { mayIn } from './rights.js';
 import { sessionTable } from './session_table.js';
-import { attempt, isUnsupported, named, namespaces } from './store.js';
-import { scan, sessionCount } from './user_list.js';
+import { attempt, named, namespaces, read } from './store.js';
+import { sessionCount } from './user_list.js';
 import { failure, field, form, go, h, later, make, namespaceField } from './view.js';
 
 /** @typedef {{label: string, shown: string, options: string[]}} Condition */
@@ -46,7 +46,7 @@ function localTime(ms) {
 }
 
 /** @param {string} ns @param {string[]} filter @param {string[]} names the namespaces to offer */
-async function filterForm(ns, filter, names) {
+function filterForm(ns, filter, names) {
   const [ip = '', before = '', agent = '', meta = '', since = ''] = filter;
   const unixTime = (text = '') => text && String(Date.parse(text));
   /** @param {Record<string, string>} values */
@@ -55,14 +55,13 @@ async function filterForm(ns, filter, names) {
   /** @param {string} name @param {string} ms */
   const timeField = (name, ms) => field(`Logged in ${name} (your time zone)`,
     { name, value: localTime(ms), type: 'datetime-local', max: '9999-12-31T23:59' });
-  const hasFilters = !ns || await verdict(ns, 'filter') !== 'unsupported';
-  return form('form.card.inputs.filter', submit, namespaceField(ns, names), ...hasFilters ? [
+  return form('form.card.inputs.filter', submit, namespaceField(ns, names),
     timeField('since', since), timeField('before', before),
     field('Address or CIDR range', { name: 'ip', value: ip, placeholder: 'Such as 192.0.2.0/24' }),
     field('Part of the agent, or a pattern with * and ?',
       { name: 'agent', value: agent, placeholder: 'Such as curl' }),
     field('Meta', { name: 'meta', value: meta, placeholder: 'NAME=VALUE' }),
-  ] : [h('p.empty', 'Filters need version 0.4.0 on all nodes.')], h('button.solid', 'Find'));
+    h('button.solid', 'Find'));
 }
 
 /**
@@ -87,7 +86,7 @@ const sessionSource = async (ns, options, notice) => ({
   table: await sessionTable(ns, notice),
   async step(...page) {
     /** @type {[string, any[][]] | undefined} */
-    const reply = await scan(['SESSION.SCAN', ns, ...page, ...options], ['ALL']);
+    const reply = await read('SESSION.SCAN', ns, ...page, ...options, 'ALL');
     return reply && [reply[0], reply[1].map(named).map(each => [each.handle, each]), NaN];
   },
 });
@@ -119,9 +118,6 @@ async function result(ns, filter) {
   const options = conditions.flatMap(each => each.options);
   const isFiltered = options.length > 0;
   const trial = isFiltered && await attempt('SESSION.SCAN', ns, 'COUNT', '1', ...options);
-  if (isUnsupported(trial) && trial.message.includes('SINCE')) {
-    return failure(null, '“Logged in since” needs version 0.7.0 on all nodes. Leave it empty.');
-  }
   if (trial.message?.startsWith('ERR')) return failure(trial, 'The server rejects this filter. ');
   const notice = make('div', { tabindex: -1 });
   const list = pagedList({

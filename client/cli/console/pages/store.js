@@ -2,6 +2,7 @@
 
 /** @typedef {Record<string, any>} Fields */
 
+const NEEDED_VERSION = 'This needs Cloakroom 0.7.0 or later on all nodes.';
 const BATCH_COMMANDS = 100;
 export const CURSOR_END = 2 ** 53;  // the 14 highest bits of a cursor are its slot
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -63,13 +64,24 @@ export async function logOut() {
 const packed = words => words.map(encode).join('.');
 
 /**
+ * Converts an error reply. If a node does not know the command or an option, it adds the version
+ * that the console needs. A PARTIAL quotes the error of the shard that has failed.
+ * @param {string} reply
+ */
+function errorOf(reply) {
+  const isUnknown = /^(PARTIAL .*)?ERR (unknown (command|subcommand|option)|wrong number of arg)/;
+  return new Error(
+    isUnknown.test(reply) ? `${reply.replace(/[ .]+$/, '')}. ${NEEDED_VERSION}` : reply);
+}
+
+/**
  * Decodes the base64 strings in a reply. This is faster than a JSON.parse reviver.
  * @param {any} value @returns {any}
  */
 function unpacked(value) {
   if (typeof value === 'string') return decode(value);
   if (Array.isArray(value)) return value.map(unpacked);
-  return value?.error ? new Error(decode(value.error)) : value;
+  return value?.error ? errorOf(decode(value.error)) : value;
 }
 
 /** @param {string} path @param {string[][]} commands @returns {Promise<any[][]>} */
@@ -98,15 +110,6 @@ export async function ask(commands) {
 /** @param {unknown} reply */
 export const isDenied = reply => reply instanceof Error && reply.message.startsWith('NOPERM');
 
-/**
- * Whether a node does not know the command or one of its options. If other shards do, a PARTIAL
- * quotes its error.
- * @param {unknown} reply
- */
-export const isUnsupported = reply => reply instanceof Error
-  && /^ERR (unknown (command|option) '\w|wrong number of arg|.* on all nodes)/
-    .test(reply.message.replace(/^PARTIAL [^:]*: /, ''));
-
 /** The progress of a scan at `cursor`, from 0 to 1. @param {string} cursor */
 export const shareBefore = cursor => Number(cursor) / CURSOR_END;
 
@@ -127,13 +130,10 @@ export const read = async (...words) => allowed((await ask([words]))[0]);
 export const attempt = (...words) => ask([words]).then(([reply]) => reply, error => error);
 
 /**
- * Like `attempt`, for a command that ends sessions. An older node ends them without the reason.
- * @param {string} reason @param {...string} words
+ * Like `attempt`, for a command that ends sessions.
+ * @param {string} reason may be empty @param {...string} words
  */
-export async function revoke(reason, ...words) {
-  const reply = reason ? await attempt(...words, 'REASON', reason) : undefined;
-  return reason && !isUnsupported(reply) ? reply : attempt(...words);
-}
+export const revoke = (reason, ...words) => attempt(...words, ...reason ? ['REASON', reason] : []);
 
 /**
  * Has the gateway work on a summary of logins for a moment. Never throws.
@@ -152,7 +152,8 @@ export async function serverTime() {
 
 /** Whether a failover or slot migration has caused an error, so that a retry may succeed. */
 export const isTransient = (/** @type {Error} */ error) =>
-  /^(TRYAGAIN|PARTIAL|UNCERTAIN|CLUSTERDOWN|LOADING|The \w+ is unreachable)/.test(error.message);
+  /^(TRYAGAIN|PARTIAL|UNCERTAIN|CLUSTERDOWN|LOADING|The \w+ is unreachable)/.test(error.message)
+  && !error.message.endsWith(NEEDED_VERSION);
 
 /** @param {any[]} flat alternating names and values @returns {Fields} */
 export const named = flat =>

@@ -4,7 +4,7 @@ import { accessCard } from './block.js';
 import { fieldsCard } from './fields.js';
 import { ONLY_NAMES, addressOf, deviceName, fieldsOf, firstLabel, userName } from './names.js';
 import { impersonations } from './sessions.js';
-import { allowed, ask, attempt, isDenied, isUnsupported, named, read, revoke } from './store.js';
+import { allowed, ask, attempt, isDenied, named, read, revoke } from './store.js';
 import { card, confirmLogout, confirmThen, count, failure, h, later, make, moment, table }
   from './view.js';
 import { addressList, hasLostId, remarks } from './whereabouts.js';
@@ -93,10 +93,8 @@ async function devices({ ns, id }, end, showLabel) {
 
 /** @param {User} user @param {(label: string) => void} showLabel */
 async function ended({ ns, id }, showLabel) {
-  const reply = await attempt('SESSION.ENDED', ns, id, 'WITHCUT');
   /** @type {{sessions?: any[][], cut?: number, max?: number}} */
-  const { sessions, cut, max } = isUnsupported(reply)
-    ? { sessions: await read('SESSION.ENDED', ns, id) } : named(allowed(reply) ?? []);
+  const { sessions, cut, max } = named(await read('SESSION.ENDED', ns, id, 'WITHCUT') ?? []);
   if (!sessions) return null;
   showLabel(firstLabel(sessions));
   return card('Ended sessions', null, sessions.length === 0

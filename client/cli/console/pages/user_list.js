@@ -5,14 +5,14 @@ import {
   hasText, labelOf,
 } from './names.js';
 import { mayIn } from './rights.js';
-import { CURSOR_END, allowed, ask, attempt, isDenied, isUnsupported, named, read }
-  from './store.js';
+import { CURSOR_END, allowed, ask, attempt, isDenied, named, read } from './store.js';
 import { h, make, moment, table } from './view.js';
 
 /** @typedef {import('./paged_list.js').Source} Source */
 /** @typedef {import('./paged_list.js').Row} Row a user id followed by the other cells */
 
 const MATCHES_MAX = 8;
+const PATTERN_BYTES_MAX = 1024;
 const SAMPLE_USERS = 1000;
 const LABEL_PAGE_SESSIONS = '5000';
 /** @type {Record<string, string>} */
@@ -22,18 +22,9 @@ const TONES = { Blocked: 'bad', 'Logged in': 'good', 'Logged out': '', Unknown: 
 const badge = status => status && h(`span.badge.${TONES[status]}`, status);
 
 /**
- * Runs one step of a scan, and retries without `options` if a node is too old for them.
- * @param {string[]} command @param {string[]} options
- */
-export async function scan(command, options) {
-  const reply = await attempt(...command, ...options);
-  return reply.message?.startsWith('ERR') ? read(...command) : allowed(reply);
-}
-
-/**
  * Builds the MATCH options of a search. USER.SCAN cannot match every spelling of the name fields,
- * so the spellings found in a sample of users get priority. If even those are too many, returns no
- * options, and the browser does the filtering.
+ * so the spellings found in a sample of users get priority. If even those are too many, or the
+ * text is too long, returns no options, and the browser does the filtering.
  * @param {string} ns @param {string} text
  */
 async function matchOptions(ns, text) {
@@ -49,6 +40,7 @@ async function matchOptions(ns, text) {
   if (new Set(used).size > MATCHES_MAX) return [];
   const names = [...new Set([...used, ...NAME_FIELDS])].slice(0, MATCHES_MAX);
   const whole = text.normalize('NFKC').replace(/[*?[\\]/g, '\\$&');
+  if (new Blob([`*${whole}*`]).size > PATTERN_BYTES_MAX) return [];
   // For "Ana Silva", match last names against "Silva" only. `hasText` checks the full name.
   const last = whole.split(' ').pop() || whole;
   return [...names.flatMap(name => ['MATCH', name, `*${LAST.includes(name) ? last : whole}*`]),
@@ -126,7 +118,7 @@ export async function tableUsers(ns, text, total, ids) {
       usersTable(ns, ['Id', 'Email', 'Username', 'Name', 'Status'], withStatus(rows, redraw), ids),
     async step(...options) {
       /** @type {[string, any[][], number?] | undefined} */
-      const page = await scan(['USER.SCAN', ns, ...options, ...ONLY_NAMES], match);
+      const page = await read('USER.SCAN', ns, ...options, ...ONLY_NAMES, ...match);
       if (!page) return undefined;
       const isMatched = page[2] !== undefined && !/\s/.test(text);
       const users = page[1].filter(user => isMatched || hasText(fieldsOf(user), text));
@@ -137,7 +129,6 @@ export async function tableUsers(ns, text, total, ids) {
 
 /** Says why the history was not searched, or returns ''. @param {any} reply */
 function historyGap(reply) {
-  if (isUnsupported(reply)) return 'A search of the history needs version 0.7.0 on all nodes';
   if (isDenied(reply)) return 'This account may not read the history';
   return reply.message?.startsWith('NOHISTORY') ? 'This namespace keeps no history' : '';
 }
@@ -206,7 +197,7 @@ export async function loggedIn(ns, text) {
     table: rows => usersTable(ns, ['User', 'Label', 'One of the devices', 'Address'], rows),
     async step(...options) {
       /** @type {[string, any[][]] | undefined} */
-      const page = await scan(['SESSION.SCAN', ns, ...options], ['ALL']);
+      const page = await read('SESSION.SCAN', ns, ...options, 'ALL');
       return page && [page[0], page[1].map(named)
         .filter(each => each.user && hasText({ id: each.user, label: labelOf(each) }, text))
         .map(each => [each.user, labelOf(each), deviceName(each), named(each.meta).ip]),
