@@ -16,9 +16,6 @@ inline constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 /// files get concatenated.
 [[nodiscard]] std::string_view Trimmed(std::string_view line);
 
-/// Whether the untrimmed `line` looks like UTF-16 or UTF-32.
-[[nodiscard]] bool IsWideText(std::string_view line);
-
 /// Returns why the untrimmed `line` cannot be part of a UTF-8 file, or an empty string if it can.
 [[nodiscard]] std::string_view EncodingFault(std::string_view line);
 

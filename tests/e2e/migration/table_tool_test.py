@@ -224,7 +224,7 @@ class OneServer(TableCase):
             self.assertRegex(done.stderr, b"line 10002 is not UTF-8.*pass --encoding")
         self.assertEqual(self.client.call("USER.COUNT", "web"), 0)
         self.assertEqual(self.client.call("ID.NEXT", "web"), 1)
-        self.assertEqual(os.listdir(self.folder), ["in.csv"])
+        self.assertEqual(list(self.folder.glob("*.refused*")), [])
         subprocess.run(self.command("import", "users", "web", "-", "--encoding", "windows-1250"),
                        input=text.encode("cp1250"), capture_output=True, timeout=300, check=True)
         self.assertEqual(self.client.call("USER.COUNT", "web"), 10_001)

@@ -158,7 +158,7 @@ class VerificationTest(ToolCase):
         for end, scan, message in ((self.ENDED, self.page(5), "1 still matched"),
                                    (self.ENDED, b"-NOPERM scan\r\n", "NOPERM"),
                                    (b"-CLUSTERDOWN\r\n", self.page(), "gave up"),
-                                   (b"-ERR unknown command\r\n", self.page(), "needs Cloakroom 0.7")):
+                                   (b"-ERR unknown command\r\n", self.page(), "0.7.0 or later")):
             self.serve([end], [scan])
             self.assertRegex(self.cli("--retry-timeout", "0", code=1), f"may be left.*{message}")
 

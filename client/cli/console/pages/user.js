@@ -4,7 +4,7 @@ import { accessCard } from './block.js';
 import { fieldsCard } from './fields.js';
 import { ONLY_NAMES, addressOf, deviceName, fieldsOf, firstLabel, userName } from './names.js';
 import { impersonations } from './sessions.js';
-import { allowed, ask, attempt, isDenied, named, read, revoke } from './store.js';
+import { ask, attempt, isDenied, named, read, revoke } from './store.js';
 import { card, confirmLogout, confirmThen, count, failure, h, later, make, moment, table }
   from './view.js';
 import { addressList, hasLostId, remarks } from './whereabouts.js';
