@@ -31,8 +31,11 @@ class ServerVersion(StoreCase):
         names = [each.words[0] for each in exchanges]
         refused = [at for at, each in enumerate(exchanges) if b"ERR unknown" in each.reply]
         self.assertGreaterEqual(status, 500, names)
-        self.assertEqual(len(refused), 1, names)
-        self.assertNotIn(names[refused[0]], names[refused[0] + 1:], "the command was repeated")
+        # express-session saves once more at the end of a request whose login has failed.
+        saves_twice = (self.store, path) == ("express drop-in", "/login")
+        self.assertEqual(len(refused), 1 + saves_twice, names)
+        self.assertEqual(names[refused[0]:].count(names[refused[0]]), len(refused),
+                         f"the command was repeated: {names}")
         self.assertNotIn(b"INFO", tap.last, "applications' accounts lack INFO")
         self.app.wait_for_log("ERR unknown .*" + re.escape(ADVICE), known)
 

@@ -5,7 +5,7 @@ import unittest
 from collections.abc import Callable
 
 from apps import NAMESPACE, App, Browser
-from cases import HOUR, named
+from cases import DAY, HOUR, named
 from walks.steps import WAITS
 
 from .recording import CART, Recording, Site, restart_browser
@@ -70,10 +70,12 @@ class Sessions(RecordedCase):
 
     def test_remembered_login_keeps_its_lifetime(self) -> None:
         def check(facts: Facts) -> None:
-            before, = self.devices(facts["user"])
+            # A drop-in store may have shortened it. Whole bags get their user at the first read.
+            stored = [each["deadline"] / 1000 - HOUR for each in self.devices(facts["user"])]
             self.browser(facts)
-            after, = self.devices(facts["user"])
-            self.assertGreater(after["deadline"], before["deadline"] - HOUR * 1000)
+            device, = self.devices(facts["user"])
+            self.assertGreater(device["deadline"] / 1000,
+                               min([self.recording.now() + 59 * DAY, *stored]))
 
         self.check_each("remembered", check)
 
