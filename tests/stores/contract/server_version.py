@@ -37,7 +37,7 @@ class ServerVersion(StoreCase):
         self.assertEqual(names[refused[0]:].count(names[refused[0]]), len(refused),
                          f"the command was repeated: {names}")
         self.assertNotIn(b"INFO", tap.last, "applications' accounts lack INFO")
-        self.app.wait_for_log("ERR unknown .*" + re.escape(ADVICE), known)
+        self.app.wait_for_log("unknown (option|command) .*" + re.escape(ADVICE), known)
 
     def test_refusal_fails_the_request_and_names_the_version_that_is_needed(self) -> None:
         for path, lacked, error in REFUSALS:
