@@ -7,9 +7,7 @@
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/dispatch/redirection.h"
 #include "redis_compat/dispatch/unknown_command.h"
-#include "store/cluster/rows/shard_rows.h"
 #include "store/collections/stream_type.h"
-#include "store/collections/value_types.h"
 #include "store/keyspace/restore_mark.h"
 
 namespace cloakroom {

@@ -17,8 +17,6 @@
 
 namespace cloakroom {
 
-class ShardRows;
-
 /// Whether a call with this many arguments may write.
 [[nodiscard]] inline bool Writes(const CommandSpec& spec, size_t arg_count) {
   if ((spec.flags & kWrite) == 0) return false;

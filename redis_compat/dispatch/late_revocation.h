@@ -4,7 +4,6 @@
 #include <string_view>
 
 #include "redis_compat/command/client_state.h"
-#include "redis_compat/command/cluster/cluster_control.h"
 #include "store/shard/shard.h"
 
 namespace cloakroom {

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "redis_compat/acl/account_file.h"
-#include "redis_compat/command/command_info.h"
 #include "redis_compat/config/config_file.h"
 #include "redis_compat/config/config_text.h"
 #include "store/base/coding.h"

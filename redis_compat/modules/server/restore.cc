@@ -17,11 +17,9 @@
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/topology/recovery_settings.h"
-#include "store/op/op_reader.h"
 #include "store/op/session_op.h"
 #include "store/op/session_place_op.h"
 #include "store/restore/restore_target.h"
-#include "store/sessions/value/session_device.h"
 
 namespace cloakroom {
 namespace {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/login_age.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"

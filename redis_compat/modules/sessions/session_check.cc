@@ -4,7 +4,6 @@
 #include <set>
 #include <vector>
 
-#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_waits.h"

@@ -11,7 +11,6 @@
 #include "redis_compat/routing/slot_rule.h"
 #include "redis_compat/routing/split.h"
 #include "store/base/hash.h"
-#include "store/op/revoker.h"
 #include "store/operations/sessions/device.h"
 
 namespace cloakroom {
