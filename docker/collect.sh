@@ -26,7 +26,7 @@ for program in "$@"; do
 done
 while read -r package _; do describe "$package"; done <debian/embedded.txt
 # iconv loads these when `table import` meets an encoding other than UTF-8.
-dpkg-query -L libc6 | grep -E '/gconv/(gconv-modules|UTF-16.so|CP1252.so|ISO8859-15?.so)$' |
+dpkg-query -L libc6 | grep -E '/gconv/.*(\.so|\.conf|gconv-modules)$' |
   xargs cp -L --parents -t "$root"
 # The prompt of cloakroom-cli needs these to edit lines, and to take more than ASCII.
 dpkg-query -L ncurses-base libc-bin | grep -E '/(x/xterm(-256color)?|C.utf8/LC_CTYPE)$' |
