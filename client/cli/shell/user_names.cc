@@ -141,8 +141,7 @@ Result<void> UserNames::CheckIsKnown(const NamedUser& user) {
     if (found.value_or(false)) return {};
     if (found) continue;
     is_denied = is_denied || IsDenied(found.error());
-    // A server that lacks the command has nothing to show with it.
-    if (!found.error().message.starts_with("ERR unknown command")) failure = found.error();
+    failure = found.error();
   }
   if (is_denied) return CheckCanBeId(user);
   if (failure)
