@@ -176,6 +176,12 @@ void DiskLog::RecordNewestSegment() {
                                           log_->writer().newest_first());
 }
 
+void DiskLog::RecordStop() {
+  if (!log_ || is_loose() || directory_.replacing() || !Has(shard_.newest().sequence)) return;
+  static_cast<void>(
+      directory_.newest_state().RecordStop(log_->writer().history(), shard_.newest()));
+}
+
 bool DiskLog::Has(uint64_t sequence) const {
   return !log_ || log_->Reached(AckLevel::kDisk) >= sequence;
 }

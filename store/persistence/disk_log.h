@@ -67,6 +67,8 @@ class DiskLog {
   void FollowMemoryLimit();
   /// Keeps NewestState up to date with a log that recovery can use. Call every iteration.
   void RecordNewestSegment();
+  /// Call when the log has stopped without an error. Blocks.
+  void RecordStop();
 
   // The log and the snapshots.
 

@@ -39,7 +39,7 @@ void NewestState::RecordSegment(const HistoryId& history, const RecordHeader& ne
                });
 }
 
-Result<void> NewestState::RecordSnapshot(const HistoryId& history, const RecordHeader& newest) {
+Result<void> NewestState::RecordStop(const HistoryId& history, const RecordHeader& newest) {
   TRY_VOID(Forget());
   Create(Encode(history, newest, 0));
   return {};
@@ -74,7 +74,7 @@ Result<bool> LacksNewestState(Disk& disk, const std::string& directory, const Re
   const auto segment = in.Int<uint64_t>();
   const auto sequence = in.Int<uint64_t>();
   const auto time_ms = in.Int<TimeMs>();
-  if (is_cut || !in.ok()) return false;
+  if (is_cut || !in.ok() || (segment == 0 && recovery.is_torn())) return false;
   if (segment != 0 && recovery.NewestSegment() >= segment) return false;
   if (segment != 0 && recovery.history() == history) return true;
   // A release that does not know the file may have written a later state. After a resync or a

@@ -14,7 +14,7 @@ namespace cloakroom {
 
 /// The file `newest-state` says where a data directory's state ends, so that a start notices if the
 /// newest segment or snapshot was deleted, or replaced by an older one. Its contents are
-///     history id (16) | first record of the newest segment u64, 0 without a log |
+///     history id (16) | first record of the newest segment u64, 0 after a clean stop |
 ///     sequence number u64 and store time i64 of the newest record at that moment
 ///
 /// The file is written only after what it names is durable, and is removed before the server itself
@@ -27,9 +27,9 @@ class NewestState {
   /// Records that the log has a durable segment that begins with record `segment`. Call every
   /// iteration. Blocks only to create the file.
   void RecordSegment(const HistoryId& history, const RecordHeader& newest, uint64_t segment);
-  /// Records that a server without a log has saved its state. Blocks.
+  /// Records that the server has stopped, and that its state is durable up to `newest`. Blocks.
   ///   errors  only if an outdated file remains
-  [[nodiscard]] Result<void> RecordSnapshot(const HistoryId& history, const RecordHeader& newest);
+  [[nodiscard]] Result<void> RecordStop(const HistoryId& history, const RecordHeader& newest);
   /// Removes the file, durably. Blocks.
   [[nodiscard]] Result<void> Forget();
 

@@ -187,7 +187,7 @@ Result<void> Persistence::SaveNow() {
 void Persistence::RecordSavedStop() {
   if (!is_marked_past_ || !saved_) return;
   Result<void> saved = saved_->change == shard_.last_change() ? Result<void>() : SaveNow();
-  if (saved) saved = directory_.newest_state().RecordSnapshot(history(), saved_->newest);
+  if (saved) saved = directory_.newest_state().RecordStop(history(), saved_->newest);
   if (saved) saved = SetPastMark(disk_, options_.directory, false);
   if (!saved)
     Log(LogLevel::kWarning, "The next start will leave out the sessions: {}",
@@ -261,7 +261,10 @@ void Persistence::Stop(std::function<void(Result<void> result)> done) {
   if (!std::exchange(has_stopped_, true)) RecordSavedStop();
   // A log can be stopped only once, and Rewind has already done that.
   if (!rewinding_)
-    log_.Stop(std::move(done));
+    log_.Stop([this, done = std::move(done)](Result<void> result) {
+      if (result) log_.RecordStop();
+      done(std::move(result));
+    });
   else if (log_end_)
     done(*log_end_);
   else

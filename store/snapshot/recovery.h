@@ -80,6 +80,7 @@ class Recovery {
   [[nodiscard]] std::optional<HistoryId> history() const;
   /// The first record of the log's newest segment, or 0 if it has none. Call after the last Step.
   [[nodiscard]] uint64_t NewestSegment() const;
+  [[nodiscard]] bool is_torn() const { return log_->reader().torn().has_value(); }
 
   /// Prepares the log for new records (see WalRecovery::Finish). Renames damaged snapshots and
   /// those after `until`.

@@ -138,6 +138,11 @@ class PastSessions(InFolder):
         self.segments()[-1].unlink()
         self.check_each_way_to_load()
 
+    def test_newest_segment_that_was_emptied_after_a_clean_stop(self) -> None:
+        self.log_out_in_second_run()
+        os.truncate(self.segments()[-1], 0)
+        self.check(self.start(), False)
+
     def test_torn_first_record_of_the_newest_segment_keeps_sessions(self) -> None:
         self.log_out_in_second_run()
         os.truncate(self.segments()[-1], 70)
