@@ -180,7 +180,8 @@ void ServerReplication::RecordContact() {
   if (known_us) in_sync_us_ = known_us;
   const TimeMs lost_ms =
       in_sync_us_ ? (now_us - *in_sync_us_) / 1000 : std::numeric_limits<TimeMs>::max();
-  replication_->streams().set_lost_ms(lost_ms);
+  replication_->streams().set_lost_ms(replication_->starvation().holds() ? kLostByStarvation
+                                                                         : lost_ms);
   dispatcher_.gate().role_limits().refuses_sessions = lost_ms >= RoleLimits::kLostMaxMs;
 }
 
@@ -265,6 +266,7 @@ ReplicationStatus ServerReplication::status() const {
   status.primary_host = link->primary().host;
   status.primary_port = link->primary().port;
   status.lag_ms = LagMs();
+  status.is_starved = replication_->starvation().holds();
   status.apply_delay_ms = replication_->options().apply_delay_ms;
   status.promoting = replication_->promoting();
   if (redis_ != nullptr) {

@@ -25,6 +25,7 @@ namespace cloakroom {
   X(kReplaced, "replaced")                    \
   X(kReplicationState, "replication.state")   \
   X(kRollback, "rollback")                    \
+  X(kStarved, "starved")                      \
   X(kSynced, "synced")                        \
   X(kTopology0, "topology.0")                 \
   X(kTopology1, "topology.1")                 \

@@ -35,7 +35,8 @@ Replication::Replication(const Env& env, Shard& shard, Persistence* persistence,
                     }}),
       diverged_(env.disk, shard, persistence),
       delay_({env.clock, env.random, env.scheduler, env.disk}, shard, persistence, diverged_,
-             [this] { Wake(); }) {
+             [this] { Wake(); }),
+      starvation_(env.clock, env.disk, shard, persistence) {
   SetOptions(options_);
 }
 Replication::~Replication() = default;
@@ -136,7 +137,6 @@ void Replication::FollowOver(std::unique_ptr<ReplicaLink> link) {
 }
 
 void Replication::Unfollow() {
-  starved_us_.reset();
   diverged_.Stop();
   link_.reset();
 }
@@ -194,9 +194,11 @@ bool Replication::Receive() {
   const bool lacks_capacity =
       !delay_.promoting() && !syncing_ && !link_->found_redis() && !delay_.CanTake(bytes);
   if (lacks_capacity && bytes > 0 && shard_.durability().ReserveLogSpace(bytes) == LogSpace::kNo)
-    starved_us_ = env_.clock.MonotonicUs();
+    starvation_.Record();
   const bool more = !lacks_capacity && !delay_.promoting() && link_->Step(kSliceUs);
-  if (link_->in_sync_us() > starved_us_) starved_us_.reset();
+  if (link_->session() != nullptr && link_->session()->lost_ms() == kLostByStarvation)
+    starvation_.Record();
+  starvation_.CatchUp(link_->in_sync_us());
   return (!syncing_ && delay_.Step(*link_, kSliceUs)) || more;
 }
 
@@ -221,7 +223,7 @@ Result<void> Replication::TakeOverFrom(const Hello& primary) {
     return Fail(Code::kUnavailable, "the replica has record {} of this history, which ends at {}",
                 common.value_or(0), primary.last);
   if (!is_replica()) return {};  // The request is a retry, and this node has already taken over.
-  if (needed == primary.last) starved_us_.reset();
+  if (needed == primary.last) starvation_.End();
   return director_->TakeOverFrom(primary);
 }
 

@@ -23,6 +23,7 @@
 #include "store/replication/replica_link.h"
 #include "store/replication/replication_streams.h"
 #include "store/replication/role_director.h"
+#include "store/replication/starvation.h"
 #include "store/shard/shard.h"
 
 namespace cloakroom {
@@ -157,8 +158,7 @@ class Replication final : public ReplicaTarget {
   [[nodiscard]] std::unique_ptr<ReplicaLink> MakeLink(const PeerAddress& peer);
   /// Starts retaining records in memory for replicas.
   void KeepBacklog();
-  /// Whether this replica has stopped for lack of disk space, and has not caught up since.
-  [[nodiscard]] bool is_starved() const { return starved_us_.has_value(); }
+  [[nodiscard]] Starvation& starvation() { return starvation_; }
   /// Returns the first batch for a new primary that lacks confirmed logouts because of `cause`. See
   /// past_sessions.h.
   [[nodiscard]] WriteBatch RevokeOutdatedSessions(std::string_view cause) const;
@@ -209,11 +209,11 @@ class Replication final : public ReplicaTarget {
   PersistedLineage lineage_;
   bool keeps_backlog_ = false;
   bool syncing_ = false;
-  std::optional<int64_t> starved_us_;  // when a record last found no disk space
   ReplicationStreams streams_;
   DivergedStates diverged_;
   std::unique_ptr<ReplicaLink> link_;  // in the role kReplica: the connection to the primary
   ApplyDelay delay_;
+  Starvation starvation_;
 };
 
 }  // namespace cloakroom

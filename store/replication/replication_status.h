@@ -70,6 +70,7 @@ struct ReplicationStatus {
   std::string error;                     // why the last connection ended
   bool stopped = false;                  // until the next REPLICAOF
   int64_t lag_ms = -1;                   // staleness of reads; -1: not a replica
+  bool is_starved = false;               // see Starvation
   TimeMs apply_delay_ms = 0;
   uint64_t received = 0;   // the newest record received, applied or delayed
   bool promoting = false;  // applying delayed records before becoming a primary

@@ -40,6 +40,7 @@ void StandaloneRole::Configure(const std::optional<PeerAddress>& primary) {
 
 Result<void> StandaloneRole::Start() {
   TRY_VOID(Load());
+  TRY_VOID(replication_.starvation().Load());
   if (replication_.primary_link() != nullptr) return {};  // REPLICAOF came during loading
   if (const std::optional<FailoverRole>& kept = lineage_.role())
     TRY_VOID(ResumeRole(*kept));
@@ -47,7 +48,9 @@ Result<void> StandaloneRole::Start() {
     Follow(*configured_);
   else
     TRY_VOID(BeginAsPrimary());
-  if (!shard_.following()) shard_.clock().Lead();
+  if (shard_.following()) return {};
+  shard_.clock().Lead();
+  EndStarvation();
   return {};
 }
 
@@ -131,6 +134,21 @@ void StandaloneRole::BeginAsReplica(const PeerAddress& primary) {
   replication_.Follow(primary);
 }
 
+/// Ends the sessions of a new primary that was a starved replica.
+void StandaloneRole::EndStarvation() {
+  if (!replication_.starvation().holds()) return;
+  shard_.BeginIteration();
+  WriteBatch batch = replication_.RevokeOutdatedSessions(
+      "this replica had stopped following because a disk was full");
+  if (!batch.empty()) shard_.Commit(batch);
+  replication_.starvation().End();
+}
+
+bool StandaloneRole::BeforeSending() {
+  replication_.starvation().Save();
+  return failover_.Step();
+}
+
 // Operator commands
 
 Result<void> StandaloneRole::RecordConfigured(const std::optional<PeerAddress>& primary) {
@@ -184,15 +202,13 @@ Result<void> StandaloneRole::PromoteAs(const std::optional<FailoverRole>& role) 
   const uint64_t first = shard_.newest().sequence + 1;
   const uint64_t epoch = lineage_.NewestEpoch() + 1;
   TRY_VOID(lineage_.Set(lineage_.Branch(epoch), role));
-  const bool is_starved = replication_.is_starved();
   replication_.Unfollow();
   failover_.SetRole(Role::kPrimary);
   shard_.EndFollowing();
   if (shard_.blank()) shard_.BeginState();
   shard_.BeginIteration();
-  constexpr std::string_view kCause =
-      "this replica had stopped following because its disk was full";
-  shard_.BeginEpoch(epoch, is_starved ? replication_.RevokeOutdatedSessions(kCause) : WriteBatch());
+  shard_.BeginEpoch(epoch);
+  EndStarvation();
   replication_.streams().DropGreeted("this node was promoted");
   delay.StopPromoting();
   Log(LogLevel::kNotice,

@@ -82,7 +82,7 @@ class StandaloneRole final : private RoleDirector, private Failover::Node {
   [[nodiscard]] ReplicaLink* successor_link() const override { return failover_.link(); }
   void TakenOver() override;
   [[nodiscard]] Result<void> TakeOverFrom(const Hello& primary) override;
-  bool BeforeSending() override { return failover_.Step(); }
+  bool BeforeSending() override;
   void Stop() override { failover_.Stop(); }
 
   // Failover::Node
@@ -106,6 +106,7 @@ class StandaloneRole final : private RoleDirector, private Failover::Node {
   void BeginAsReplica(const PeerAddress& primary);
   [[nodiscard]] Result<void> PromoteAs(const std::optional<FailoverRole>& role);
   [[nodiscard]] std::optional<FailoverRole> PrimaryRole() const;
+  void EndStarvation();
   void LogOverride() const;
 
   Shard& shard_;

@@ -64,6 +64,7 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
   // disk space left (it is stale).
   constexpr uint64_t kNextRecordsBytes = uint64_t{1} << 20;
   const bool unfit = ctx.shard.loading() || status.apply_delay_ms > 0 || status.stopped ||
+                     status.is_starved ||
                      !ctx.shard.durability().CanAccept(kNextRecordsBytes, LogUse::kLogout);
   info.Field("slave_priority",
              unfit ? "0" : ctx.server.options.Get("replica-priority").value_or("100"));

@@ -108,6 +108,8 @@ void AppendAck(std::string& out, const Ack& ack);
 /// Appends a Welcome. `kind` is kContinue or kFullSync.
 void AppendWelcome(std::string& out, MessageKind kind, const Welcome& welcome);
 void AppendHeartbeat(std::string& out, const Heartbeat& heartbeat);
+/// The time in a kLost whose sender is starved: see Starvation.
+inline constexpr TimeMs kLostByStarvation = (TimeMs{1} << 40) - 1;
 /// Appends a kLost. A heartbeat without one has lost its primary for Heartbeat::behind_ms.
 void AppendLost(std::string& out, TimeMs lost_ms);
 void AppendPublish(std::string& out, const Publish& publish);

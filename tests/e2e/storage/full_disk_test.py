@@ -281,12 +281,35 @@ class FullDiskTest(InFolder):
         with self.starved_replica() as (mount, replica, primary, live):
             kill(primary)
             os.remove(os.path.join(mount, "ballast"))
-            wait_for(lambda: b"slave_priority:100" in replica.call("INFO", "replication"))
+            self.assertIn(b"slave_priority:0", replica.call("INFO", "replication"))
             replica.call("REPLICAOF", "NO", "ONE")
             self.assertIsNone(replica.call("SESSION.GET", self.ended))
             self.assertIsNone(replica.call("SESSION.GET", live))
             self.assertEqual(replica.call("EXISTS", "filler"), 1)
-            self.assertIn("its disk was full", self.server.log())
+            self.assertIn("a disk was full", self.server.log())
+
+    def test_restart_does_not_hide_that_a_replica_had_no_space_to_follow(self):
+        for option in "--replicaof", "":
+            with self.subTest(option), self.starved_replica() as (mount, _, primary, live):
+                kill(primary)
+                kill(self.server)
+                follow = [option, "127.0.0.1", str(primary.port)] if option else []
+                replica = self.start(*follow, folder=mount)
+                replica.call("REPLICAOF", "NO", "ONE")
+                self.assertIsNone(replica.call("SESSION.GET", live))
+                wait_for(lambda mount=mount: "starved" not in os.listdir(mount))
+            os.rmdir(mount)
+
+    def test_replica_behind_one_without_space_is_promoted_without_sessions(self):
+        with self.starved_replica() as (_, _, _, live), servers.cloakroom(
+                "--replicaof", "127.0.0.1", str(self.server.port)) as server:
+            last = server.connect()
+            self.addCleanup(last.close)
+            for line in b"master_link_status:up", b"slave_priority:0":
+                wait_for(lambda line=line: line in last.call("INFO", "replication"))
+            last.call("REPLICAOF", "NO", "ONE")
+            self.assertEqual(last.call("EXISTS", "filler"), 1)
+            self.assertIsNone(last.call("SESSION.GET", live))
 
     def test_replica_that_has_caught_up_after_a_full_disk_is_promoted_with_sessions(self):
         with self.starved_replica() as (mount, replica, _, live):
