@@ -29,7 +29,7 @@ from ._request_cookie import CookieUse
 from ._socket_access import SocketAccess
 from ._state import ANONYMOUS, ENDED, LOGGED_IN, SUPERSEDED, Snapshot
 from ._store import Store
-from ._wire import Plan, paired
+from ._wire import Plan
 
 GRACE_MS = 60_000
 _DIGESTS_MAX = 8  # How many renewed tokens the field REPLACED lists.

@@ -3,7 +3,6 @@
 import functools
 import json
 import string
-from datetime import datetime
 from importlib import import_module
 from typing import Any
 
