@@ -53,21 +53,19 @@ const noSession = (options) => new CloakroomError('NOSESSION the session has end
 const NEEDS_UPGRADE = 'This needs Cloakroom 0.7.0 or later on all nodes';
 // A node lacks an option, or knows that another one does. A PARTIAL quotes one shard's error.
 const UNSUPPORTED = /^(PARTIAL [^:]*: )?ERR (unknown (option|command) |.* version 0\.[2-7]\.0 on)/;
-// The commands whose absence does not prove that the server is a Redis.
-const NOT_IN_EVERY_RELEASE = /^(SESSION\.(BIND|CHECK|LOAD|PROVE|READ|SAVE|UPDATE)|USER\.COUNT)$/;
+// Unlike Redis, Cloakroom quotes no arguments of an unknown command of its own families.
+const QUOTES_NOTHING = /, with args beginning with: ?(\(redacted\))?$/;
 
 /**
  * Adds the remedy to the error of a server that lacks one of Cloakroom's commands or options.
- * @param {string} name the command @param {string} message
+ * @param {string[]} command @param {string} reply the error as it has arrived
+ * @param {string} message the same without secrets
  */
-function withRemedy(name, message) {
-  if (!name.includes('.')) return message;
-  if (!/^ERR unknown command/i.test(message)) {
-    return UNSUPPORTED.test(message) ? `${message}. ${NEEDS_UPGRADE}` : message;
-  }
-  if (NOT_IN_EVERY_RELEASE.test(name)) {
-    return `${message}: either this is not a Cloakroom server, or it is too old. ${NEEDS_UPGRADE}`;
-  }
+function withRemedy([name, ...args], reply, message) {
+  if (!name.includes('.') || !UNSUPPORTED.test(reply)) return message;
+  const isCloakroom = !reply.startsWith('ERR unknown command')
+    || (args.length > 0 && QUOTES_NOTHING.test(reply));
+  if (isCloakroom) return `${message}. ${NEEDS_UPGRADE}`;
   return `ERR this is not a Cloakroom server: like Redis and Valkey it lacks ${name}. `
     + "Start cloakroom-server and give the store's client its address";
 }
@@ -86,9 +84,10 @@ function sender(client) {
   return (key, args, recognize) => {
     const command = args.map(text);
     return connection.send(key?.toString(), command, recognize).catch((cause) => {
+      const reply = cause?.message;
       redact(cause, key?.toString(), command);
       if (!isErrorReply(cause)) throw cause;
-      throw new CloakroomError(withRemedy(command[0], cause.message), { cause });
+      throw new CloakroomError(withRemedy(command, reply, cause.message), { cause });
     });
   };
 }

@@ -36,7 +36,8 @@ for (const kind of Object.keys(CLIENTS)) {
     for (const [name, reply, message] of [
       ['SESSION.LOAD', 'LOADING the data', /^LOADING the data$/],
       ['SESSION.LOAD', `ERR a proxy quotes ${ID}`, /quotes \(redacted\)/],
-      ['SESSION.LOAD', "ERR unknown command 'x', with args beginning with: 'SECRET", TOO_OLD],
+      ['SESSION.LOAD', "ERR unknown command 'x', with args beginning with: 'SECRET", /not a Cloak/],
+      ['SESSION.LOAD', "ERR unknown command 'x', with args beginning with: (redacted)", TOO_OLD],
       ['SESSION.LOAD', "ERR unknown option 'WITHTTL', must be one of: JOINED", TOO_OLD],
       ['SESSION.LOAD', 'ERR SESSION.LOAD needs version 0.4.0 on all nodes: upgrade a:1', TOO_OLD],
       ['get', `NOPERM no permissions to access the 'sess:${ID}' key`, /^NOPERM/],

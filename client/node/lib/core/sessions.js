@@ -53,7 +53,10 @@ const LEAVE_EXTENSION = ['NOEXTEND', 'WITHTTL'];
 // For how long SESSION.EXPLAIN is left out after the account was denied it.
 const EXPLAIN_PAUSE_MS = 60000;
 
-/** Adds the remedy if the account may not reach other sessions. @param {unknown} cause */
+/**
+ * Adds the remedy if the account may not reach other sessions.
+ * @param {unknown} cause @returns {never}
+ */
 function explainDenied(cause) {
   if (!hasCode(cause, 'NOPERM')) throw cause;
   throw new CloakroomError(`${cause.message}. To reach other sessions, grant the account `
