@@ -73,10 +73,12 @@ func isRefusal(err error) bool {
 var unsupportedReply = regexp.MustCompile(`^(PARTIAL [^:]*: )?ERR ` +
 	`(unknown option|unknown command .*with: ?(\(redacted\)|$)|.* version 0\.[1-7]\.0 on all nodes)`)
 
+const upgradeAdvice = ". This needs Cloakroom 0.7.0 or later on all nodes"
+
 // isUnsupported reports whether the server lacks a command or an option that this package needs.
 func isUnsupported(err error) bool {
 	reply, ok := errors.AsType[serverError](err)
-	return ok && unsupportedReply.MatchString(reply.code+" "+reply.detail)
+	return ok && strings.HasSuffix(reply.detail, upgradeAdvice)
 }
 
 // commandError converts the error that go-redis has returned for a command.
@@ -88,7 +90,7 @@ func commandError(command string, err error) error {
 	code, detail, _ := strings.Cut(reply.Error(), " ")
 	switch {
 	case unsupportedReply.MatchString(reply.Error()):
-		detail += ". This needs Cloakroom 0.7.0 or later on all nodes"
+		detail += upgradeAdvice
 	case strings.HasPrefix(detail, "unknown command"):
 		detail = command + " is unknown: this is not a Cloakroom server"
 	case code == "NOPERM":

@@ -40,6 +40,9 @@ func (s *Store) UpdateAllDevices(ctx context.Context, user string, values map[st
 // updateAll changes the sessions of a user who impersonates nobody, with one command.
 func (s *Store) updateAll(ctx context.Context, user string, changes Fields) (int, error) {
 	reply, updateErr := s.call(ctx, "SESSION.UPDATE", s.namespace, user, "ALL", changes.options())
+	if isUnsupported(updateErr) {
+		return 0, updateErr
+	}
 	// An update that has failed may still have reached some sessions.
 	devices, err := s.listDevices(ctx, user)
 	for _, device := range devices {
@@ -53,10 +56,13 @@ func (s *Store) updateAll(ctx context.Context, user string, changes Fields) (int
 }
 
 // updateEach changes the sessions one by one, so that an impersonated one never has the new values.
-// It goes on after an error, and returns the first.
+// It goes on after an error, unless the server lacks the command, and returns the first.
 func (s *Store) updateEach(ctx context.Context, user string, devices []Device, changes Fields) (count int, err error) {
 	for _, device := range devices {
 		reached, updateErr := s.updateDevice(ctx, user, device, changes)
+		if isUnsupported(updateErr) {
+			return count, updateErr
+		}
 		count += reached
 		err = cmp.Or(err, updateErr, s.closeRenewedIDs(ctx, user, device.Handle))
 	}

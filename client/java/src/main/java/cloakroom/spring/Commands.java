@@ -40,6 +40,8 @@ record Commands(RedisConnectionFactory factory, String namespace) {
       + "unknown option|unknown command .*with: ?(\\(redacted\\)|$)|wrong number of arguments"
       + "|.* version 0\\.[1-7]\\.0 on all nodes)");
 
+  private static final String UPGRADE_ADVICE = ". This needs Cloakroom 0.7.0 or later on all nodes";
+
   private static final Duration RETRY_FOR = Duration.ofSeconds(3);
   private static final Duration RETRY_AFTER = Duration.ofMillis(50);
 
@@ -59,7 +61,8 @@ record Commands(RedisConnectionFactory factory, String namespace) {
 
   /** Whether the server lacks a command or an option that this package needs. */
   static boolean isUnsupported(RuntimeException error) {
-    return UNSUPPORTED.matcher(messageOf(error)).lookingAt();
+    String message = messageOf(error);
+    return message.endsWith(UPGRADE_ADVICE) || UNSUPPORTED.matcher(message).lookingAt();
   }
 
   /** Detects Jedis by class name, because it may be missing from the classpath. */
@@ -142,7 +145,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
       }
     }
     if (isUnsupported(error)) {
-      message += ". This needs Cloakroom 0.7.0 or later on all nodes";
+      message += UPGRADE_ADVICE;
     } else if (reply.startsWith("ERR unknown command")) {
       message = "ERR this is not a Cloakroom server: it has no SESSION." + name
           + ". Connect the session store to cloakroom-server instead of Redis or Valkey";
