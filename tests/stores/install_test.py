@@ -4,7 +4,6 @@ at the applications of its language. The frameworks are those that the other tes
 import json
 import os
 import pathlib
-import re
 import shutil
 import subprocess
 import tempfile

@@ -29,13 +29,14 @@ class ServerVersion(StoreCase):
         with tap.calling(refuse), tap.recording() as exchanges:
             status = browser.status(path, user="ana", key="role", value="guest")
         names = [each.words[0] for each in exchanges]
-        refused = [at for at, each in enumerate(exchanges) if b"ERR unknown" in each.reply]
+        refused = [each.words[0] for each in exchanges if b"ERR unknown" in each.reply]
+        self.assertTrue(refused, names)
         self.assertGreaterEqual(status, 500, names)
+        first = next(at for at, each in enumerate(exchanges) if b"ERR unknown" in each.reply)
         # express-session saves once more at the end of a request whose login has failed.
-        saves_twice = (self.store, path) == ("express drop-in", "/login")
-        self.assertEqual(len(refused), 1 + saves_twice, names)
-        self.assertEqual(names[refused[0]:].count(names[refused[0]]), len(refused),
-                         f"the command was repeated: {names}")
+        attempts = 1 + ((self.store, path) == ("express drop-in", "/login"))
+        self.assertEqual([names[first:].count(refused[0]), refused.count(refused[0])],
+                         [attempts] * 2, f"the command was repeated: {names}")
         self.assertNotIn(b"INFO", tap.last, "applications' accounts lack INFO")
         self.app.wait_for_log("unknown (option|command) .*" + re.escape(ADVICE), known)
 
