@@ -297,6 +297,10 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
     }
     if (code.equals("TOOBIG") || code.equals("QUOTA")) {
       session.discardChanges();
+    } else if (Commands.isUnsupported(error)) {
+      // No later save of this request is worth sending. The stored session stays as it is.
+      session.discardChanges();
+      session.dropLogin();
     }
     throw error;
   }
