@@ -117,9 +117,9 @@ record OldKeys(
   }
 
   /**
-   * Marks a session whose old key stays, so that it does not migrate again after it has ended. There
-   * are two marks: a plain key, which outlasts the eviction of sessions, and an empty session,
-   * which survives FLUSHDB.
+   * Marks a session whose old key stays, so that it does not migrate again after it has ended.
+   * There are two marks: a plain key, which outlasts the eviction of sessions, and an empty
+   * session, which survives FLUSHDB.
    */
   private void markAsMigrated(Records records, Session old) {
     Duration life = STAGE_MAX.plusSeconds(Records.secondsOf(old.getMaxInactiveInterval()));
