@@ -15,9 +15,82 @@ import released  # noqa: E402
 import servers  # noqa: E402
 from apps import PYTHON  # noqa: E402
 
+# Patterns of the names that this release removes, each with its successor. The release's tests and
+# applications get the successors, so that they still test the rest. Empty this at each release.
+RENAMES = {
+    ".js .mjs": {r"\.endOthers\(": ".endOtherDevices(", r"\.endAll\(": ".endAllDevices(",
+                 r"\.why\(": ".whyEnded(", r"\.ended\(": ".endedDevices("},
+    ".rb": {r"(?<=[.:])end_(other|all)s?\b": r"end_\1_devices", r"(?<=[.:])why\b": "why_ended",
+            r"(?<=[.:])ended\b": "ended_devices", r"\.exchange\b": ".request_state",
+            r"::Gone\b": "::NoSession", r"::LimitReached\b": "::SessionLimit"},
+    ".php": {r"'\$takeover'": "'$takeOver'", r"'takeover'": "'take_over'"},
+    ".py": {r"\(takeover: ": "(takeOver: ",
+            r"SWITCHED_AT=(.*), KEEP_OLD=(\w+)": r'TAKE_OVER={"since": \1, "keep": \2}',
+            r"SWITCHED_AT=(timezone.*)\)": r'TAKE_OVER={"since": \1})',
+            r"\(switched_at=(.*)\)": r'(take_over={"since": \1})',
+            r'\{"switched_at": (.*?)\}': r'{"take_over": {"since": \1}}'},
+}
+ADVICE = "the error for an unknown command names the version that is needed"
+FALLBACK = "it needs a fallback for a server before 0.7.0"
+NAME = "it tests a removed name"
+VERSIONS = "only a library that puts sessions at risk is checked for its version"
+WORKERS = "it needs a worker before 0.7.0, or code for one"
 # The release's tests that fail on purpose, each with its reason. Empty this at each release.
 DIFFERENCES: dict[str, dict[str, str]] = {
-    "node": {}, "python": {}, "php": {}, "ruby": {}, "go": {}, "java": {},
+    "node": {},
+    "python": {
+        "history_test.CoreTest.test_server_that_cannot_explain_is_asked_once": FALLBACK,
+        "imports_test.Imports.test_library_that_cannot_work_is_named": VERSIONS,
+        "imports_test.Imports.test_old_library_that_works_gets_one_warning": VERSIONS,
+        "passive_test.DjangoTest.test_older_server_refuses_only_one_command": FALLBACK,
+        "watcher_test.WatcherTest.test_socket_options_are_not_sent_to_an_older_server": FALLBACK,
+        **{f"pickles_test.Pickles.test_{name}": WORKERS for name in (
+            "save_does_not_undo_a_logout", "save_writes_only_the_unsaved_change",
+            "session_can_be_pickled_again_and_log_out")},
+        **{f"updates_test.DjangoTest.test_update_all_devices_{name}":
+           "it no longer revokes expired sessions first, and may count them" for name in (
+               "neither_extends_nor_revives_a_session", "writes_once_for_all_sessions")},
+    },
+    "php": {
+        "connection_test.Errors.test_server_errors_contain_no_session_id": ADVICE,
+        "connection_test.Fallbacks.test_other_devices_end_on_a_server_without_excepthandle":
+            FALLBACK,
+        **{f"handler_test.{suite}.test_take_over_option_accepts_its_old_spelling": NAME
+           for suite in ("Php", "StrictPhp")},
+        "laravel_test.Laravel.test_migration_reads_encrypted_and_serialized_redis_sessions": NAME,
+        "laravel_remember_test.RememberMe."
+        "test_cookie_works_as_before_where_the_server_issues_no_secret": FALLBACK,
+        **{f"login_age_test.LoginAge.test_login_{name}": FALLBACK for name in (
+            "after_a_mid_request_revocation_works_only_in_the_revoking_request",
+            "is_rejected_by_a_revocation_before_the_handler_was_created")},
+        **{f"passive_test.{suite}.test_end_is_known_with_a_server_that_tells_no_ttl": FALLBACK
+           for suite in ("DropIn", "Managed")},
+        **{f"symfony_remember_test.{suite}."
+           "test_session_lasts_as_long_as_the_cookie_where_the_server_issues_no_secret": FALLBACK
+           for suite in ("PersistentToken", "Signature")},
+        **{f"symfony_test.Deployment.test_{name}": WORKERS for name in (
+            "rolling_deploy_lets_old_and_new_workers_share_sessions",
+            "version_0_2_0_refuses_a_converted_session_and_leaves_it_intact")},
+    },
+    "ruby": {
+        **{f"{suite}#test_unknown_session_command_asks_for_a_newer_server": ADVICE
+           for suite in ("RackTest", "RailsTest")},
+        **{f"{suite}#test_{name}": FALLBACK for suite in ("RackTest", "RailsTest") for name in (
+            "addresses_are_not_sent_to_an_old_server", "authage_ignores_a_stubbed_clock",
+            "duplicate_login_is_found_on_a_server_without_noreuse_for_rotations",
+            "joined_is_tried_again_on_an_old_server_after_a_minute",
+            "joined_is_tried_only_once_on_an_old_server",
+            "login_as_another_user_clears_the_previous_label_for_an_older_server",
+            "logout_clears_the_customer_for_an_older_server",
+            "migration_works_without_session_save",
+            "older_server_extends_at_the_read_and_is_asked_once")},
+        **{f"RememberTest#test_{name}": FALLBACK for name in (
+            "cookie_without_a_secret_can_log_its_device_out",
+            "cookie_without_a_secret_gets_one_at_its_next_login",
+            "server_or_account_without_secrets_still_ties_the_cookie")},
+    },
+    "go": {},
+    "java": {},
 }
 
 TEST_FILES = ("test/*", "tests/*", "*_test.go")
@@ -38,14 +111,27 @@ def files_of(package: pathlib.Path) -> list[pathlib.PurePath]:
     return found
 
 
+def rename(path: pathlib.Path) -> None:
+    for suffixes, successors in RENAMES.items():
+        if path.suffix in suffixes.split():
+            text = path.read_text("utf-8")
+            for pattern, successor in successors.items():
+                text = re.sub(pattern, successor, text)
+            path.write_text(text, "utf-8")
+
+
 class ReleasedSuites(unittest.TestCase):
     def old_tree_with_new_package(self, language: str) -> pathlib.Path:
         """Returns the package's folder in a copy of the release, with this checkout's source."""
         root = self.enterContext(released.checkout())
         old, new = (each / "client" / language for each in (root, servers.ROOT))
         for path in files_of(old):
-            if not is_test(path):
+            if is_test(path):
+                rename(old / path)
+            else:
                 (old / path).unlink()
+        for path in files_of(root / "tests" / "stores"):
+            rename(root / "tests" / "stores" / path)
         for path in files_of(new):
             if not is_test(path):
                 (old / path).parent.mkdir(parents=True, exist_ok=True)
