@@ -65,6 +65,7 @@ class FullDisk(FillableCase):
         start = len(self.app.log())
         with self.place.with_full_disk():
             self.assertEqual((user.sees("cart"), visitor.sees("cart")), (("ana", "3"), (None, "3")))
+            self.assertIsNone(Browser(self.app).user)
             self.assertNotIn("MISCONF", self.app.log()[start:])
             status = user.status("/set", key="cart", value="4")
             if self.store == "express drop-in":  # express-session saves after the headers

@@ -195,7 +195,14 @@ final class RequestState
         $isPlainMerge = $isStored && !$read->isNew && $user === $read->user && $id !== $this->copy?->id
             && ($key === null || !isset($read->fields[$key]));
         if (!$isPlainMerge) {
-            $this->save($id, $text, $fields, $data);
+            try {
+                $this->save($id, $text, $fields, $data);
+            } catch (StoreException $e) {
+                // PHP stores an empty session for each new visitor, whose page must work on a full disk too.
+                if ($text !== '' || $read === null || $isStored || !$e->is(StoreException::DISK_FULL)) {
+                    throw $e;
+                }
+            }
             return;
         }
         $handle = $this->merge($read, $fields, $user);
