@@ -114,7 +114,7 @@ final class SessionHandler extends HandlerBase implements
         string|\Closure|null $label = null,
     ) {
         if ($takeover !== null) {
-            throw new \InvalidArgumentException('The option "takeover" is spelled "takeOver"');
+            throw new \InvalidArgumentException('The option "takeover" is now "takeOver", the fourth argument');
         }
         if (!$splitBags) {
             throw new \InvalidArgumentException(

@@ -77,6 +77,14 @@ class RailsTest < Minitest::Test
     assert_equal({ "cart" => 2 }, data)
   end
 
+  def test_a_removed_name_in_rescue_responses_names_its_successor
+    statuses = ActionDispatch::ExceptionWrapper.rescue_responses
+    statuses["Cloakroom::Session::LimitReached"] = :too_many_requests
+    assert_match(/SessionLimit/, assert_raises(ArgumentError) { middleware(nil) }.message)
+  ensure
+    statuses.delete("Cloakroom::Session::LimitReached")
+  end
+
   def middleware(app) = ActionDispatch::Session::CloakroomStore.new(app, @options)
 
   def store(app) = ActionDispatch::Cookies.new(middleware(app))

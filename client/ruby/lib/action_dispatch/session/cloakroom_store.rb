@@ -35,10 +35,7 @@ module ActionDispatch
       end
 
       def initialize(app, options = {})
-        statuses = ExceptionWrapper.rescue_responses
-        %w[SessionLimit Blocked NoSession Replaced].map { |name| "Cloakroom::Session::#{name}" }.each do |name|
-          statuses[name] = :conflict unless statuses.key?(name)
-        end
+        register_statuses(ExceptionWrapper.rescue_responses)
         @devise = defined?(::Devise)
         require "cloakroom/session/adapter/remember_me" if @devise
         super
@@ -59,6 +56,18 @@ module ActionDispatch
       end
 
       private
+
+      # Rails matches errors by name, so it would ignore an entry for a name that no longer exists.
+      def register_statuses(statuses)
+        { "LimitReached" => "SessionLimit", "Gone" => "NoSession" }.each do |removed, successor|
+          next unless statuses.key?("Cloakroom::Session::#{removed}")
+
+          raise ArgumentError, "rescue_responses: Cloakroom::Session::#{removed} is now named #{successor}"
+        end
+        %w[SessionLimit Blocked NoSession Replaced].map { |name| "Cloakroom::Session::#{name}" }.each do |name|
+          statuses[name] = :conflict unless statuses.key?(name)
+        end
+      end
 
       # The request's RememberMe, or nil without Devise.
       def remember_me(request)
