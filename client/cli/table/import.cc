@@ -36,7 +36,8 @@ class Importer {
         file_(file),
         meter_(meter),
         jobs_(options.file.kind, target.ns, options.updates, file.layout()),
-        refused_(NameOfSource(options), PathOfRefused(options), file.layout(), meter),
+        refused_(NameOfSource(options), PathOfRefused(options), options.file.encoding,
+                 file.layout(), meter),
         duplicates_(options.only_checks) {}
 
   Result<Outcome> Run() {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/cli/table/file/row_shape.h"
+#include "store/base/text/text_lines.h"
 #include "store/base/text/utf8.h"
 
 namespace cloakroom::tables {
@@ -19,16 +20,19 @@ bool HasRefusedRows(const std::string& path) {
   struct stat info {};
   if (lstat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return false;
   const FilePtr file(std::fopen(path.c_str(), "r"));
-  std::string head(kReasonColumn.size(), '\0');
-  return file != nullptr && std::fread(head.data(), head.size(), 1, file.get()) == 1 &&
-         head == kReasonColumn;
+  if (file == nullptr) return false;
+  std::string head(kByteOrderMark.size() + kReasonColumn.size(), '\0');
+  head.resize(std::fread(head.data(), 1, head.size(), file.get()));
+  return head.starts_with(kReasonColumn) ||
+         head == std::string(kByteOrderMark).append(kReasonColumn);
 }
 
 }  // namespace
 
-RefusedRows::RefusedRows(std::string source, std::string path, const Layout& layout,
-                         const Meter& meter)
+RefusedRows::RefusedRows(std::string source, std::string path, std::string_view encoding,
+                         const Layout& layout, const Meter& meter)
     : source_(std::move(source)),
+      mark_(encoding.empty() ? std::string_view() : kByteOrderMark),
       layout_(layout),
       meter_(meter),
       splitter_(layout.dialect),
@@ -42,6 +46,7 @@ Result<void> RefusedRows::Add(std::string_view text, std::string_view reason) {
   if (!file_.is_open()) {
     if (const Result<void> opened = file_.Open(); !opened)
       return Fail(Code::kIo, "{}; --refused selects another file", opened.error().message);
+    TRY_VOID(file_.Write(mark_));
   }
   if (layout_.is_json) {
     TRY_VOID(file_.Write(fmt::format("{} {}\n", kReasonColumn, printable)));

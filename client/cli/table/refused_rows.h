@@ -17,7 +17,10 @@ class RefusedRows {
  public:
   /// `source` is the imported file's name. If `path` is empty, no file is written or deleted.
   /// `layout` and `meter` must outlive this object.
-  RefusedRows(std::string source, std::string path, const Layout& layout, const Meter& meter);
+  /// If the import was given an `encoding`, the file gets a byte order mark, so that the same
+  /// option cannot garble it.
+  RefusedRows(std::string source, std::string path, std::string_view encoding, const Layout& layout,
+              const Meter& meter);
 
   /// Records a refused row. `text` is the row as it appears in the input, and `reason` starts with
   /// its line number.
@@ -30,6 +33,7 @@ class RefusedRows {
 
  private:
   const std::string source_;
+  const std::string_view mark_;
   const Layout& layout_;
   const Meter& meter_;
   Splitter splitter_;

@@ -214,6 +214,16 @@ class OneServer(TableCase):
             self.load("users", "id,v\n" + "".join(f"{i},{letter * 60_000}\n" for i in range(600)),
                       "--update", "--retry-timeout", "0")
 
+    def test_encoding_of_an_import_cannot_garble_its_refused_rows(self) -> None:
+        (self.folder / "in.csv").write_text("id,username\n,Żaneta,surplus\n", encoding="cp1250")
+        for source, message in ("in.csv", b"in.csv.refused"), ("in.csv.refused", b"--encoding"):
+            done = subprocess.run(
+                self.command("import", "users", "web", source, "--encoding", "WINDOWS-1250"),
+                cwd=self.folder, capture_output=True, timeout=300)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn(message, done.stdout + done.stderr)
+        self.assertIn("Żaneta", (self.folder / "in.csv.refused").read_text("utf-8-sig"))
+
     def test_import_writes_nothing_until_it_is_told_the_encoding(self) -> None:
         text = users_csv(10_000) + "0,l@example.org,Łukasz Żółć\n"
         (self.folder / "in.csv").write_text(text, encoding="cp1250")
