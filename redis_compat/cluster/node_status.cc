@@ -127,11 +127,12 @@ std::vector<ClusterWarning> ClusterNode::Warnings() const {
     if (!text.empty()) warnings.push_back({kind, std::move(text)});
   };
   add("cluster_outside", admission_.WhyOutside(topology(), self()));
-  for (std::string& text : links_->builds().Refusals()) add("cluster_node", std::move(text));
+  const std::vector<std::string> refusals = links_->builds().Refusals();
+  for (const std::string& text : refusals) add("cluster_node", text);
   if (topology() == nullptr) return warnings;
-  // A node that is in contact is about to replace its entry.
+  // A node that is in contact is about to replace its entry. A refused one must not be forgotten.
   for (const TopologyNode& node : topology()->nodes)
-    if (node.id != self() && !IsAlive(member_->SinceContactMs(node.id)))
+    if (refusals.empty() && node.id != self() && !IsAlive(member_->SinceContactMs(node.id)))
       add("cluster_node", OldEntryWarning(node));
   add("cluster_stranger", supersession_->Notice());
   add("cluster_secret", admission_.WhoHasAnotherSecret(*topology()));

@@ -8,6 +8,7 @@
 #include <array>
 #include <chrono>
 #include <cstdio>
+#include <cstring>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -21,6 +22,7 @@
 #include "client/cli/cluster/cluster_report.h"
 #include "client/cli/cluster/cluster_secret.h"
 #include "client/cli/commands/arguments.h"
+#include "client/cli/connection/calls.h"
 #include "store/base/text/host_name.h"
 #include "store/base/text/matched_replies.h"
 #include "store/uv/uv_random.h"
@@ -94,6 +96,21 @@ std::vector<std::string> TakeLocatedName(std::vector<std::string> args, std::str
   return args;
 }
 
+/// Fails if a node reports a version that is too old. Joining would only time out.
+Result<void> CheckVersionOf(const Endpoint& node) {
+  constexpr std::string_view kField = "cloakroom_version:";
+  Result<Link> link = Link::Open(node);
+  const std::string info = link ? AskNode(*link, {"INFO", "server"}).value_or("") : "";
+  const size_t field = info.find(kField);
+  if (field == std::string::npos) return {};
+  const size_t start = field + kField.size();
+  const std::string version = info.substr(start, info.find('\r', start) - start);
+  if (strverscmp(version.c_str(), kOldestServerVersion) >= 0) return {};
+  return Fail(
+      Code::kUnavailable, "{}",
+      WithNeededVersion(fmt::format("{}:{} runs version {}", node.host, node.port, version)));
+}
+
 /// Adds a node by telling it to join the cluster.
 Result<std::string> Add(const Endpoint& endpoint, const std::string& address) {
   const std::optional<HostAndPort> split = SplitHostPort(address);
@@ -103,8 +120,11 @@ Result<std::string> Add(const Endpoint& endpoint, const std::string& address) {
   TRY(const ClusterReport report, AskReport(member));
   const ClusterReport::Node* const self = report.Find(report.self);
   if (report.cluster.empty() || self == nullptr) return NotInCluster(endpoint, report);
+  const Endpoint added = DiscoveredEndpoint(endpoint, std::string(split->host), split->port);
+  TRY_VOID(CheckVersionOf(endpoint));
+  TRY_VOID(CheckVersionOf(added));
   const auto joined = CallWithProgress(
-      DiscoveredEndpoint(endpoint, std::string(split->host), split->port),
+      added,
       {"CLUSTER", "MEET", self->host, std::to_string(self->port), std::to_string(self->link_port)});
   if (!joined) {
     const std::string& why = joined.error().message;
