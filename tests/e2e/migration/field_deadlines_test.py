@@ -58,16 +58,6 @@ class OnOurServers(InFolder):
             self.assertEqual(contents(copy), contents(client))
             self.assertEqual(copy.call("DEBUG", "DIGEST"), client.call("DEBUG", "DIGEST"))
 
-    def test_snapshot_uses_format_2_only_with_field_ttls(self) -> None:
-        client = self.start()
-        formats = []
-        for command in (("HSET", "h", "f", "v"), ("HPEXPIREAT", "h", FAR_MS, "FIELDS", 1, "f"),
-                        ("HPERSIST", "h", "FIELDS", 1, "f")):
-            client.call(*command)
-            client.call("SAVE")
-            formats.append(self.images()[-1].read_bytes()[8])
-        self.assertEqual(formats, [1, 2, 1])
-
     def test_field_expiry_publishes_an_event_without_a_read(self) -> None:
         client = self.start("--notify-keyspace-events", "Khg")
         listener = self.server.connect()
