@@ -19,9 +19,11 @@ from apps import PYTHON  # noqa: E402
 # applications get the successors, so that they still test the rest. Empty this at each release.
 RENAMES = {
     ".js .mjs": {r"\.endOthers\(": ".endOtherDevices(", r"\.endAll\(": ".endAllDevices(",
-                 r"\.why\(": ".whyEnded(", r"\.ended\(": ".endedDevices("},
+                 r"\.why\(": ".whyEnded(", r"\.ended\(": ".endedDevices(",
+                 r"await session\.destroy\(\);": "await session.logOut();"},
     ".rb": {r"(?<=[.:])end_(other|all)s?\b": r"end_\1_devices", r"(?<=[.:])why\b": "why_ended",
-            r"(?<=[.:])ended\b": "ended_devices", r"\.exchange\b": ".request_state",
+            r"([.:])ended(?=[(\]])": r"\1ended_devices",
+            r"\.exchange\b": ".request_state",
             r"::Gone\b": "::NoSession", r"::LimitReached\b": "::SessionLimit"},
     ".php": {r"'\$takeover'": "'$takeOver'", r"'takeover'": "'take_over'"},
     ".py": {r"\(takeover: ": "(takeOver: ",
@@ -37,8 +39,14 @@ VERSIONS = "only a library that puts sessions at risk is checked for its version
 WORKERS = "it needs a worker before 0.7.0, or code for one"
 # The release's tests that fail on purpose, each with its reason. Empty this at each release.
 DIFFERENCES: dict[str, dict[str, str]] = {
-    "node": {},
+    "node": {
+        "errors hold no session id with ioredis 5": ADVICE,
+        "errors hold no session id with node-redis 5": ADVICE,
+        "versions.test.js": VERSIONS,
+    },
     "python": {
+        "duplicates_test.DjangoTest."
+        "test_duplicate_can_finish_between_the_two_steps_of_the_first_login": WORKERS,
         "history_test.CoreTest.test_server_that_cannot_explain_is_asked_once": FALLBACK,
         "imports_test.Imports.test_library_that_cannot_work_is_named": VERSIONS,
         "imports_test.Imports.test_old_library_that_works_gets_one_warning": VERSIONS,
@@ -156,7 +164,7 @@ class ReleasedSuites(unittest.TestCase):
 
     def test_node(self) -> None:
         self.check("node", ("sh", "-c", "node --test --test-reporter=tap test/*.test.*js"),
-                   r"^ *not ok \d+ - (.*)")
+                   r"^ *not ok \d+ - (?:/\S*/)?(.*)")  # A file that cannot load has its path.
 
     def test_python(self) -> None:
         self.check("python", (PYTHON, *UNITTEST), UNITTEST_FAILURE, PYTHONPATH=".:../../tests/e2e")
