@@ -98,7 +98,15 @@ DIFFERENCES: dict[str, dict[str, str]] = {
             "server_or_account_without_secrets_still_ties_the_cookie")},
     },
     "go": {},
-    "java": {},
+    "java": {
+        "passive_test.Passive.test_older_server_extends_at_the_read_and_rejects_one_command":
+            FALLBACK,
+        **{f"remember_test.{suite}.test_{name}": FALLBACK for suite in ("Persistent", "Signed")
+           for name in ("cookies_work_with_an_older_server_and_with_springs_own_classes",
+                        "deleted_cookie_ends_with_a_server_that_lacks_keep")},
+        "set_up_test.Resets.test_login_works_without_the_authage_option_and_the_time_command":
+            FALLBACK,
+    },
 }
 
 TEST_FILES = ("test/*", "tests/*", "*_test.go")
