@@ -52,6 +52,8 @@ class Login(Issuer):
 
     auth_at: int | None = None  # When the credentials for the next login were fetched.
     label: str | None = None  # The next login's label, or None to let the store find it.
+    # Whether the login stands in for a renewal, with which a duplicate login may still begin.
+    includes_renewal = False
     # A session that this request has ended or left. A later login may copy its data.
     _left_session: PreviousSession | None = None
     _label_meta: Mapping[str, str] = {}  # The label of the login that is being stored, if any.
@@ -194,7 +196,10 @@ class Login(Issuer):
                 yield from self._rotate_session(user, new)
                 return
             except Replaced:
-                raise  # A duplicate login may have replaced it.
+                if self.user or not self.includes_renewal:
+                    raise
+                # A view that calls cycle_key() itself has renewed the id, and not yet logged in.
+                self.is_known_late = True
             except NoSession:
                 # The token may only be superseded. By the rule "a superseded request can finish",
                 # this login then begins a new session, and ends the renewed one.

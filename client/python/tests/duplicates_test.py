@@ -256,7 +256,6 @@ class DjangoTest(DjangoCase):
             def second(duplicate):
                 duplicate.session.get("cart")
                 request.session.cycle_key()
-                duplicate.session.cycle_key()
                 auth.login(duplicate, ANA)
 
             request.session.get("cart")

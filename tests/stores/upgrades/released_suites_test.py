@@ -45,8 +45,6 @@ DIFFERENCES: dict[str, dict[str, str]] = {
         "versions.test.js": VERSIONS,
     },
     "python": {
-        "duplicates_test.DjangoTest."
-        "test_duplicate_can_finish_between_the_two_steps_of_the_first_login": WORKERS,
         "history_test.CoreTest.test_server_that_cannot_explain_is_asked_once": FALLBACK,
         "imports_test.Imports.test_library_that_cannot_work_is_named": VERSIONS,
         "imports_test.Imports.test_old_library_that_works_gets_one_warning": VERSIONS,

@@ -75,6 +75,7 @@ class Logins(SessionBase):  # type: ignore[misc]
 
     def _defer_cycle(self) -> None:
         self._visitors_data = copy.deepcopy(storable(self._session))
+        self._core.includes_renewal = True
         self.modified = True
 
     def _complete_cycle(self) -> None:
