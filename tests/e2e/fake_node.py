@@ -40,6 +40,7 @@ class FakeNode(socketserver.ThreadingTCPServer):
         self.port = self.server_address[1]
         self.status = alone(self.port)
         self.error = None  # what it answers to each change
+        self.version = "0.7.0"
         self.asked = []
         self.reports = 0  # how often it has answered CLUSTER STATUS
         self.may_answer = threading.Event()  # a change
@@ -49,6 +50,9 @@ class FakeNode(socketserver.ThreadingTCPServer):
         if words == ["CLUSTER", "STATUS"]:
             self.reports += 1
             text = json.dumps(self.status)
+            return f"${len(text)}\r\n{text}\r\n".encode()
+        if words == ["INFO", "server"]:
+            text = f"cloakroom_version:{self.version}\r\n"
             return f"${len(text)}\r\n{text}\r\n".encode()
         self.note(" ".join(words))
         self.may_answer.wait()

@@ -107,6 +107,13 @@ class ToolTest(unittest.TestCase):
         self.assertIn("create one with cluster create", error)
         self.assertEqual(run("add", "127.0.0.1", port=member.port)[0], 2)
 
+    def test_add_refuses_a_node_that_is_too_old(self):
+        member, old = self.member(), self.node()
+        old.version = "0.6.0"
+        code, _, error = run("add", f"127.0.0.1:{old.port}", port=member.port)
+        self.assertEqual((code, old.asked), (1, []))
+        self.assertIn("runs version 0.6.0. This needs Cloakroom 0.7.0 or later", error)
+
     @slow
     def test_add_waits_for_the_replica_of_a_new_shard_but_not_forever(self):
         for change in ({"in_step": True}, {"silent_ms": 60000}, {}):
