@@ -373,7 +373,9 @@ class MovesTest(MovesCase):
                             "noeviction")
         self.client.call("CLUSTER", "SET", "MOVES", "NO")
         for node in nodes_of(self.nodes, self.target):
-            node.call("CONFIG", "SET", "maxmemory", int(node.info("used_memory")) + 2 * MB,
+            memory = dict(re.findall(rb"(\w+):(\d+)", node.call("INFO", "memory")))
+            counted = int(memory[b"used_memory"]) - int(memory[b"mem_not_counted_for_evict"])
+            node.call("CONFIG", "SET", "maxmemory", counted + 2 * MB,
                       "maxmemory-policy", "allkeys-lru", "pack-after", 0)  # packed, all would fit
         self.weigh(self.target, self.source)
         wait_for(lambda: f"Shard {self.target} has no memory" in str(self.nodes[0].status()))
