@@ -237,8 +237,8 @@ WriteBatch Replication::RevokeOutdatedSessions(std::string_view cause) const {
   }
   LogSessionsLeftOut(count, cause,
                      fmt::format("The sessions stay in its data directory until newer snapshots "
-                                 "replace them. To keep them, restart it, or in a cluster all "
-                                 "nodes of the shard with --recover-until {} --restore-revoked no",
+                                 "replace them. To keep them, restart it with --recover-until {} "
+                                 "--restore-revoked no (in a cluster, all nodes of the shard)",
                                  shard_.newest().sequence));
   return batch;
 }
