@@ -79,6 +79,18 @@ groups:
         annotations:
           summary: "Keys on {{ $labels.instance }} take {{ $value | humanizePercentage }} of maxmemory-keys"
           remedy: "Start the workers, delete the keys that doctor names, or raise maxmemory-keys. Silence it for a cache that evicts keys"
+      - alert: CloakroomSharesLogins
+        expr: cloakroom_warning{kind="sessions_database"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "Two databases use one namespace on {{ $labels.instance }}, and so share its logins"
+          remedy: "Give each site its own namespace, and bind it with SESSION.DATABASE. If the sharing is intended, use ANY"
+      - alert: CloakroomTimeoutsOverridden
+        expr: cloakroom_warning{kind="sessions_timeouts"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "Logins on {{ $labels.instance }} last longer than their policy says"
+          remedy: "Set preset enforce, which also shortens existing logins. Or shorten the store's lifetime, and run CONFIG RESETSTAT"
       - alert: CloakroomHistoryDropped
         expr: max_over_time(cloakroom_warning{kind="memory_history"}[5m]) == 1
         labels: {severity: warning}

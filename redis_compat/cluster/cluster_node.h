@@ -215,6 +215,9 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] UserChecks* user_checks() override {
     return has_many_ ? &logins_->checks() : nullptr;
   }
+  [[nodiscard]] BindingAgreement* bindings() override {
+    return has_many_ ? &logins_->bindings() : nullptr;
+  }
   [[nodiscard]] SharedScripts* scripts() override { return &scripts_; }
   void SetRunningRequest(std::string_view request) override {
     watchdog_.SetRunningRequest(request);

@@ -130,13 +130,14 @@ std::string_view ErrorPrefixOf(std::string_view reply) {
 
 std::span<const std::string_view> OwnErrorPrefixes() {
   static constexpr std::string_view kPrefixes[] = {
-      "BADPROOF",   "BLOCKED",      "BUSY",        "BUSYGROUP",   "BUSYKEY",   "CLUSTERDOWN",
-      "CROSSSLOT",  "ERR",          "EXECABORT",   "EXISTS",      "LOADING",   "MASTERDOWN",
-      "MISCONF",    "MOVED",        "NOAUTH",      "NOGROUP",     "NOPERM",    "NOPROTO",
-      "NOREPLICAS", "NOSCRIPT",     "NOSESSION",   "NOTBUSY",     "NOUSER",    "OOM",
-      "PARTIAL",    "QUOTA",        "RATELIMIT",   "READONLY",    "REPLACED",  "REVOKED",
-      "SESSLIMIT",  "STALE",        "TAKEN",       "TOOBIG",      "TRYAGAIN",  "UNCERTAIN",
-      "UNKILLABLE", "USERMISMATCH", "VERCONFLICT", "WRONGDEVICE", "WRONGPASS", "WRONGTYPE"};
+      "BADPROOF",   "BLOCKED",      "BUSY",        "BUSYGROUP", "BUSYKEY",     "CLUSTERDOWN",
+      "CROSSSLOT",  "ERR",          "EXECABORT",   "EXISTS",    "LOADING",     "MASTERDOWN",
+      "MISCONF",    "MOVED",        "NOAUTH",      "NOGROUP",   "NOPERM",      "NOPROTO",
+      "NOREPLICAS", "NOSCRIPT",     "NOSESSION",   "NOTBUSY",   "NOUSER",      "OOM",
+      "PARTIAL",    "QUOTA",        "RATELIMIT",   "READONLY",  "REPLACED",    "REVOKED",
+      "SESSLIMIT",  "STALE",        "TAKEN",       "TOOBIG",    "TRYAGAIN",    "UNCERTAIN",
+      "UNKILLABLE", "USERMISMATCH", "VERCONFLICT", "WRONGDB",   "WRONGDEVICE", "WRONGPASS",
+      "WRONGTYPE"};
   return kPrefixes;
 }
 

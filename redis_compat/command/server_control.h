@@ -161,6 +161,8 @@ class OptionControl {
   [[nodiscard]] virtual TimeMs BusyThresholdMs() const = 0;
   /// The memory limit of scripts, in bytes.
   [[nodiscard]] virtual size_t ScriptMemoryMax() const = 0;
+  /// Whether the server keeps a log or saves snapshots.
+  [[nodiscard]] virtual bool IsPersistent() const { return true; }
   /// The Redis version to report: kRedisVersion or kOldRedisVersion.
   [[nodiscard]] virtual std::string_view RedisVersion() const { return kRedisVersion; }
 };

@@ -17,7 +17,7 @@ inline constexpr auto kWarningKinds = std::to_array<std::string_view>(
      "cluster_primary", "cluster_copies",    "cluster_disk",      "cluster_detour",
      "cluster_votes",   "cluster_placement", "cluster_size",      "cluster_moves",
      "cluster_restore", "cluster_tables",    "cluster_aclfile",   "cluster_subscribers",
-     "cluster_standby", "cluster_replica"});
+     "cluster_standby", "cluster_replica",   "sessions_database", "sessions_timeouts"});
 
 /// One of kWarningKinds. Any other name does not compile, so no warning can lack a metric.
 struct WarningKind {

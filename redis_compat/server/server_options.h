@@ -61,6 +61,9 @@ class ServerOptions final : public OptionControl {
   [[nodiscard]] std::optional<std::string> Get(std::string_view name) const override {
     return config_.Get(name);
   }
+  [[nodiscard]] bool IsPersistent() const override {
+    return config_.settings().persistence.keeps();
+  }
   [[nodiscard]] std::string_view RedisVersion() const override {
     return config_.settings().redis_version;
   }

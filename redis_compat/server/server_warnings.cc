@@ -11,11 +11,13 @@
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/connections/listening/server_tls.h"
 #include "redis_compat/modules/cluster/cluster_warnings.h"
+#include "redis_compat/server/namespace_warnings.h"
 #include "store/base/format.h"
 #include "store/base/log.h"
 #include "store/base/text/matched_replies.h"
 #include "store/base/text/utf8.h"
 #include "store/persistence/persistence.h"
+#include "store/sessions/session_space.h"
 
 namespace cloakroom {
 namespace {
@@ -41,6 +43,7 @@ constexpr RefusalCause kRefusalCauses[] = {
     {"OOM", "Raise maxmemory or maxmemory-keys, or add a shard"},
     {"MISCONF", "Free space or repair the disk. The log has the error"},
     {"NOREPLICAS", "Start the missing replicas"},
+    {"WRONGDB", "Give the site on the other database its own namespace, or see SESSION.DATABASE"},
     {kRejectedConnections, "Raise maxclients, or set a password if protected-mode rejects them"},
     {.error = "SESSLIMIT",
      .remedy = "Unless the session limit is meant to reject them, raise max or set on-limit evict",
@@ -109,6 +112,7 @@ std::vector<ServerWarning> ServerWarnings::Shared() {
   WarnOfRefusals(warnings);
   WarnOfAuditLosses(warnings);
   WarnOfHistoryLosses(warnings);
+  WarnOfNamespaces(warnings);
   WarnOfDiskSpace(warnings);
   WarnOfPasswords(warnings);
   parts_.required_password.Warn(warnings);
@@ -155,6 +159,7 @@ std::vector<std::string> ServerWarnings::OfCluster() {
 
 void ServerWarnings::Reset() {
   refusals_.clear();
+  parts_.dispatcher.shard().keys().sessions().namespaces().ForgetFindings();
   if (env_.tls != nullptr) env_.tls->ForgetPeers();
 }
 
@@ -213,6 +218,18 @@ void ServerWarnings::WarnOfHistoryLosses(std::vector<ServerWarning>& warnings) {
     warnings.push_back({"memory_history", kProblem,
                         "Replace the application's remember tokens. Then raise maxmemory, add a "
                         "shard, or shorten the policy's history"});
+}
+
+void ServerWarnings::WarnOfNamespaces(std::vector<ServerWarning>& warnings) {
+  std::set<std::string> problems;
+  for (ServerWarning& each :
+       NamespaceWarnings(parts_.dispatcher.shard().keys().sessions().namespaces())) {
+    if (!namespace_problems_.contains(each.problem))
+      Log(LogLevel::kWarning, "{}. {}", each.problem, each.remedy);
+    problems.insert(each.problem);
+    warnings.push_back(std::move(each));
+  }
+  namespace_problems_ = std::move(problems);
 }
 
 void ServerWarnings::WarnOfDiskSpace(std::vector<ServerWarning>& warnings) const {

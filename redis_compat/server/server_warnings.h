@@ -70,6 +70,7 @@ class ServerWarnings final : public WarningControl {
   void WarnOfRefusals(std::vector<ServerWarning>& warnings);
   void WarnOfAuditLosses(std::vector<ServerWarning>& warnings);
   void WarnOfHistoryLosses(std::vector<ServerWarning>& warnings);
+  void WarnOfNamespaces(std::vector<ServerWarning>& warnings);
   void WarnOfDiskSpace(std::vector<ServerWarning>& warnings) const;
   void WarnOfPasswords(std::vector<ServerWarning>& warnings) const;
   void WarnOfSecrets(std::vector<ServerWarning>& warnings) const;
@@ -78,8 +79,9 @@ class ServerWarnings final : public WarningControl {
   const Parts parts_;
   std::map<std::string_view, Refusals> refusals_;
   Losses audit_losses_;
-  Losses history_losses_;  // of revocation records
-  uint64_t calls_ = 0;     // the number of Housekeep calls
+  Losses history_losses_;                     // of revocation records
+  std::set<std::string> namespace_problems_;  // those that have been logged
+  uint64_t calls_ = 0;                        // the number of Housekeep calls
 };
 
 }  // namespace cloakroom

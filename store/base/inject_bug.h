@@ -121,6 +121,7 @@ enum class Bug : uint8_t {
   kCapMissesSession,         // a session limit is checked against an incomplete count
   kScriptLeavesShardOut,     // a script answers for one shard in a scattered namespace
   kMissesFirstScattered,     // a scattered session is confirmed before its namespace is marked
+  kBindingSkipsShards,       // the agreement on a binding ends before all shards have recorded it
   kPipelineOvertakes,        // a command overtakes an earlier one whose effect it can observe
   kDeleteNeedsMemory,        // a logout or delete is refused at maxmemory
   kServesAbandonedLink,      // a request from an abandoned link runs after its retry

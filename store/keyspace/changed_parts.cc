@@ -202,6 +202,8 @@ void ChangedParts::RecordSession(const Op& op) {
       overrun_ = true;
     return Add({.kind = StatePart::Kind::kPolicy, .key = op.key});
   }
+  if (slots_ != nullptr && op.kind == kOpSessionDatabase)
+    return Add({.kind = StatePart::Kind::kPolicy, .key = op.key});
   if (slots_ != nullptr && (op.kind == kOpSessionMarkUser || op.kind == kOpSessionBlockUser)) {
     SessionMarkUserOp mark;
     CHECK(Decode(op, mark));

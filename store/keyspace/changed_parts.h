@@ -27,7 +27,7 @@ struct StatePart {
     kMirrored,  // the changes that a ValueMirror has recorded
     kSession,   // `key` is a SessionKey
     kRevoked,   // when the sessions of the user `key` in the namespace `element` were revoked
-    kPolicy,    // the policy of the namespace `key`
+    kPolicy,    // the policy and the binding of the namespace `key`
     kHistory,   // the history of the user `key` in the namespace `element`, or a loss
   };
   Kind kind = Kind::kKey;

@@ -46,7 +46,8 @@ enum class Part : char {
   kKey,
   kBytes,
   kElement,
-  kEnded
+  kEnded,
+  kBinding
 };
 
 /// Builds the input of a hash from numbers and length-prefixed strings.
@@ -114,9 +115,16 @@ class DigestSink final : public CaptureSink {
   [[nodiscard]] size_t memory_bytes() const { return records_ * sizeof(DigestedHistory::Record); }
 
   void OnSerial(uint64_t /*serial*/) override {}
-  void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) override {
+  void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy,
+                   DatabaseBinding binding) override {
     names_.emplace(id, name);
     if (policy != nullptr) history_max_.emplace(name, policy->history_max);
+    // Equal states differ in whether they have recorded that a namespace is pending or unbound.
+    if (binding >= DatabaseBinding::kLifted)
+      sum_ += fingerprint_.Begin(Part::kBinding)
+                  .Text(name)
+                  .Number(static_cast<uint32_t>(binding))
+                  .sum();
     // Every keyspace starts with the default policy, so the digest excludes it.
     const bool from_the_start =
         name == kDefaultNamespace && policy != nullptr && *policy == SessionPolicy();

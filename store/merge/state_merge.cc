@@ -12,6 +12,7 @@
 #include "store/merge/merged_rows.h"
 #include "store/merge/merged_sessions.h"
 #include "store/op/op_reader.h"
+#include "store/operations/sessions/namespace_binding.h"
 #include "store/persistence/past_sessions.h"
 #include "store/rows/id_scan.h"
 #include "store/rows/pending_eviction.h"
@@ -154,6 +155,7 @@ class MergedState {
   [[nodiscard]] Result<void> CopyEntries(const MergePart& part, Keyspace& from, TimeMs shift) {
     SlotSender sender(from, part.slots, kMergeSeed, /*with_policies=*/true);
     WriteBatch ops;
+    AddBindings(from.sessions(), ops);
     for (bool more = true; more; ops.Clear()) {
       more = sender.FillFromSnapshot(header_.time_ms - shift, kCopiedAtOnceBytes, ops);
       OpReader reader(ops.bytes());

@@ -319,7 +319,9 @@ void AppendPolicy(std::string& out, const SessionPolicy& policy) {
             static_cast<TimeMs>(policy.ack)});
   if (policy.ack == PolicyAck::kReplicas) AppendVarint(out, policy.ack_replicas);
   // Omit the last settings if they are unused, because ReadPolicy rejects a trailing default.
-  const bool has_unread = policy.anon_unread_ms != 0 || policy.repeat_rotation;
+  const uint64_t chosen = (policy.is_idle_chosen ? 1 : 0) | (policy.is_abs_chosen ? 2 : 0);
+  const bool has_repeat = policy.repeat_rotation || chosen != 0;
+  const bool has_unread = policy.anon_unread_ms != 0 || has_repeat;
   const bool has_max = policy.history_max != kHistoryMaxDefault || has_unread;
   if (!policy.quota.any() && policy.history_ms == 0 && !has_max) return;
   AppendVarint(out, policy.quota.sessions);
@@ -327,7 +329,8 @@ void AppendPolicy(std::string& out, const SessionPolicy& policy) {
   if (policy.history_ms != 0 || has_max) AppendTimes(out, {policy.history_ms});
   if (has_max) AppendVarint(out, policy.history_max);
   if (has_unread) AppendTimes(out, {policy.anon_unread_ms});
-  if (policy.repeat_rotation) AppendVarint(out, 1);
+  if (has_repeat) AppendVarint(out, policy.repeat_rotation ? 1 : 0);
+  if (chosen != 0) AppendVarint(out, chosen);
 }
 
 bool ReadPolicy(std::string_view from, SessionPolicy& policy) {
@@ -345,14 +348,14 @@ bool ReadPolicy(std::string_view from, SessionPolicy& policy) {
   policy.on_reuse = static_cast<OnReuse>(ReadEnum(bytes, 1));
   policy.strict_login = ReadEnum(bytes, 1) != 0;
   policy.ack_timeout_ms = ReadTime(bytes);
-  policy.preset = static_cast<PolicyPreset>(ReadEnum(bytes, 3));
+  policy.preset = static_cast<PolicyPreset>(ReadEnum(bytes, 4));
   policy.ack = static_cast<PolicyAck>(ReadEnum(bytes, 4));
   policy.ack_replicas = policy.ack == PolicyAck::kReplicas ? ReadU32(bytes) : 0;
   SessionQuota& quota = policy.quota = {};
   policy.history_ms = 0;
   policy.history_max = kHistoryMaxDefault;
   policy.anon_unread_ms = 0;
-  policy.repeat_rotation = false;
+  policy.repeat_rotation = policy.is_idle_chosen = policy.is_abs_chosen = false;
   if (Done(bytes)) return true;
   quota.sessions = bytes.Varint();
   quota.bytes = bytes.Varint();
@@ -364,7 +367,12 @@ bool ReadPolicy(std::string_view from, SessionPolicy& policy) {
   if (has_unread) policy.anon_unread_ms = ReadTime(bytes);
   const bool has_repeat = bytes.left() > 0;
   if (has_repeat) policy.repeat_rotation = ReadEnum(bytes, 1) != 0;
-  const bool ends_with_setting = has_repeat    ? policy.repeat_rotation
+  const bool has_chosen = bytes.left() > 0;
+  const uint64_t chosen = has_chosen ? ReadEnum(bytes, 3) : 0;
+  policy.is_idle_chosen = (chosen & 1) != 0;
+  policy.is_abs_chosen = (chosen & 2) != 0;
+  const bool ends_with_setting = has_chosen    ? chosen != 0
+                                 : has_repeat  ? policy.repeat_rotation
                                  : has_unread  ? policy.anon_unread_ms != 0
                                  : has_max     ? policy.history_max != kHistoryMaxDefault
                                  : has_history ? policy.history_ms != 0
@@ -382,6 +390,19 @@ void Add(WriteBatch& batch, const SessionPolicyOp& op) {
 bool Decode(const Op& op, SessionPolicyOp& out) {
   out.ns = op.key;
   return ReadPolicy(op.payload, out.policy);
+}
+
+void Add(WriteBatch& batch, const SessionDatabaseOp& op) {
+  std::string payload;
+  AppendVarint(payload, static_cast<uint32_t>(op.binding));
+  batch.Add(kOpSessionDatabase, 0, NameRef(op.ns), payload);
+}
+
+bool Decode(const Op& op, SessionDatabaseOp& out) {
+  ByteReader bytes(op.payload);
+  out.ns = op.key;
+  out.binding = DatabaseBinding{ReadU32(bytes)};
+  return Done(bytes) && out.binding != DatabaseBinding::kUnrecorded;
 }
 
 }  // namespace cloakroom

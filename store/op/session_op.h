@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "store/base/time.h"
+#include "store/op/database_binding.h"
 #include "store/op/op_reader.h"
 #include "store/op/session_key.h"
 #include "store/op/session_policy.h"
@@ -29,6 +30,7 @@ inline constexpr auto kOpSessionTrimUser = static_cast<OpKind>(72);
 inline constexpr auto kOpSessionLogout = static_cast<OpKind>(75);
 inline constexpr auto kOpSessionBlockUser = static_cast<OpKind>(78);
 inline constexpr auto kOpSessionFirstUse = static_cast<OpKind>(79);
+inline constexpr auto kOpSessionDatabase = static_cast<OpKind>(80);
 
 /// A pseudo-user whose mark records when all sessions of a namespace were revoked. It belongs to no
 /// slot and exists on every shard.
@@ -183,10 +185,18 @@ struct SessionMarkNamespaceOp {
 ///   after kReplicas, how many replicas; if there is a quota or a history, the quota's
 ///   sessions and bytes; the history, if there is one; history_max with all before it, unless
 ///   it has its default; anon_unread with all before it, unless it is 0; with repeat_rotation, all
-///   of them and a 1
+///   of them and a 1; with a chosen timeout, all of them, repeat_rotation, and 1 for idle plus 2
+///   for abs
 struct SessionPolicyOp {
   std::string_view ns;
   SessionPolicy policy;
+};
+
+/// Sets the database binding of a namespace. The op's key is the namespace.
+///   binding
+struct SessionDatabaseOp {
+  std::string_view ns;
+  DatabaseBinding binding = DatabaseBinding::kPending;
 };
 
 void Add(WriteBatch& batch, const SessionPutOp& op);
@@ -200,6 +210,7 @@ void Add(WriteBatch& batch, const SessionMarkUserOp& op);
 void Add(WriteBatch& batch, const SessionTrimUserOp& op);
 void Add(WriteBatch& batch, const SessionMarkNamespaceOp& op);
 void Add(WriteBatch& batch, const SessionPolicyOp& op);
+void Add(WriteBatch& batch, const SessionDatabaseOp& op);
 
 /// Appends the payload of a SessionPolicyOp. Snapshots store policies in the same format.
 void AppendPolicy(std::string& out, const SessionPolicy& policy);
@@ -220,5 +231,6 @@ void AppendPolicy(std::string& out, const SessionPolicy& policy);
 [[nodiscard]] bool Decode(const Op& op, SessionTrimUserOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionMarkNamespaceOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionPolicyOp& out);
+[[nodiscard]] bool Decode(const Op& op, SessionDatabaseOp& out);
 
 }  // namespace cloakroom

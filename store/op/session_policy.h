@@ -21,7 +21,8 @@ enum class OnReuse : uint8_t { kCount = 0, kRevoke = 1 };
 /// replying. kServer follows `appendfsync`, and kReplicas also waits for replicas.
 enum class PolicyAck : uint8_t { kServer = 0, kMemory = 1, kOs = 2, kDisk = 3, kReplicas = 4 };
 inline constexpr uint32_t kAckReplicasMax = 100;
-enum class PolicyPreset : uint8_t { kNone = 0, kAal1 = 1, kAal2 = 2, kAal3 = 3 };
+/// kEnforce makes the policy's own timeouts the limits.
+enum class PolicyPreset : uint8_t { kNone = 0, kAal1 = 1, kAal2 = 2, kAal3 = 3, kEnforce = 4 };
 
 /// Limits on all sessions of a namespace combined. 0: no limit.
 struct SessionQuota {
@@ -61,6 +62,9 @@ struct SessionPolicy {
   uint32_t history_max = kHistoryMaxDefault;  // history records per user
   TimeMs anon_unread_ms = 0;     // ends a new anonymous session unless it is read; 0: off
   bool repeat_rotation = false;  // see store/operations/sessions/repeated_rotation.h
+  // Whether an operator has chosen these timeouts, and so is warned of logins that exceed them.
+  bool is_idle_chosen = false;
+  bool is_abs_chosen = false;
 
   friend bool operator==(const SessionPolicy&, const SessionPolicy&) = default;
 };

@@ -68,7 +68,8 @@ DumpScan::DumpScan(Keyspace& keys, const SnapshotHeader& header, const Options& 
     : keys_(keys),
       options_(options),
       time_(header.time_ms),
-      snapshot_(std::make_unique<SnapshotEncoder>(header, /*origin=*/"", options.zstd_level)) {
+      snapshot_(
+          std::make_unique<SnapshotEncoder>(keys, header, /*origin=*/"", options.zstd_level)) {
   std::string& head = out_.Tail();
   head = fmt::format("REDIS{:04}", kRdbVersionWritten);
   if (keys.AnyFieldHasDeadline(time_)) {
@@ -154,10 +155,12 @@ void DumpScan::OnSerial(uint64_t serial) {
 }
 
 // Namespace pointers stay valid until the capture ends, even after FLUSHALL.
-void DumpScan::OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) {
-  snapshot_->OnNamespace(id, name, policy);
+void DumpScan::OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy,
+                           DatabaseBinding binding) {
+  snapshot_->OnNamespace(id, name, policy, binding);
   namespaces_[id] = keys_.sessions().FindNamespace(name);
-  if (name != kDefaultNamespace || policy == nullptr || *policy != NewDefaultPolicy())
+  if (name != kDefaultNamespace || policy == nullptr || *policy != NewDefaultPolicy() ||
+      IsDecided(binding))
     has_sessions_ = true;
 }
 

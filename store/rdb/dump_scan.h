@@ -86,7 +86,8 @@ class DumpScan final : private CaptureSink {
 
   // CaptureSink
   void OnSerial(uint64_t serial) override;
-  void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) override;
+  void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy,
+                   DatabaseBinding binding) override;
   void OnSession(const CapturedSession& session) override;
   void OnTombstone(const SessionKey& key, TimeMs until) override;
   void OnRotatedToken(const SessionKey& key, TimeMs until, const RotatedToken& rotated) override;

@@ -18,8 +18,9 @@ class SlotFilter final : public CaptureSink {
 
  private:
   void OnSerial(uint64_t serial) override { sink_.OnSerial(serial); }
-  void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) override {
-    sink_.OnNamespace(id, name, policy);
+  void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy,
+                   DatabaseBinding binding) override {
+    sink_.OnNamespace(id, name, policy, binding);
   }
   void OnSession(const CapturedSession& session) override;
   void OnTombstone(const SessionKey& key, TimeMs until) override;

@@ -8,6 +8,7 @@
 #include "store/cluster/slots/slot_sender.h"
 #include "store/cluster/topology/recovery_settings.h"
 #include "store/op/session_place_op.h"
+#include "store/operations/sessions/namespace_binding.h"
 #include "store/rows/ids.h"
 #include "store/rows/user_block.h"
 #include "store/sessions/session_space.h"
@@ -136,16 +137,37 @@ Result<KeptBlocks> BackupSender::Send(TargetShards& target) {
   }
   KeptBlocks kept{.count = blocks.size()};
   bool lacks_policies = true;
-  TRY_VOID(Pass("restoring", [&](const SnapshotPiece& piece, const SlotSet& slots) {
+  std::string sent_bindings;
+  const auto send = [&](const SnapshotPiece& piece, const SlotSet& slots) -> Result<void> {
+    if (KeySlotsOf(slots).any()) TRY_VOID(SendBindings(piece, sent_bindings, target));
     logins_.Resolve(piece);
     if (!options_.with_sessions) DropLiveSessions(piece);
     if (!blocks.empty()) LeaveOutBlockedUsers(piece, blocks, kept);
     // The policies of a shard without key slots may be outdated.
     const bool with_policies = KeySlotsOf(slots).any() && std::exchange(lacks_policies, false);
     return SendPiece(piece, slots, with_policies, target);
-  }));
+  };
+  TRY_VOID(Pass("restoring", send));
   TRY_VOID(SendSequences(target));
   return kept;
+}
+
+/// Sends the bindings of all namespaces, unless they are those in `sent`. This includes namespaces
+/// from before bindings, which must not count as new if their sessions are left out.
+Result<void> BackupSender::SendBindings(const SnapshotPiece& piece, std::string& sent,
+                                        TargetShards& target) {
+  WriteBatch ops;
+  AddBindings(piece.keys.sessions(), ops);
+  if (std::exchange(sent, ops.bytes()) == ops.bytes()) return {};
+  for (TargetShard& shard : target.all()) {
+    Result<void> loaded =
+        target.Send(shard, {.operation = RestoreRequest::Operation::kLoad, .body = ops.bytes()});
+    // A target with a node of 0.7.0 refuses these ops, and its namespaces are unbound anyway.
+    const bool is_refused = !loaded && loaded.error().message.starts_with("ERR");
+    if (is_refused && !piece.keys.sessions().namespaces().records_bindings()) return {};
+    TRY_VOID(loaded);
+  }
+  return {};
 }
 
 Result<void> BackupSender::SendPiece(const SnapshotPiece& piece, const SlotSet& slots,

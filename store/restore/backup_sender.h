@@ -62,6 +62,8 @@ class BackupSender {
   using Visit = FunctionRef<Result<void>(const SnapshotPiece& piece, const SlotSet& slots)>;
 
   [[nodiscard]] Result<void> Pass(std::string_view stage, Visit visit);
+  [[nodiscard]] static Result<void> SendBindings(const SnapshotPiece& piece, std::string& sent,
+                                                 TargetShards& target);
   [[nodiscard]] Result<void> SendPiece(const SnapshotPiece& piece, const SlotSet& slots,
                                        bool with_policies, TargetShards& target) const;
   [[nodiscard]] Result<void> SendSequences(TargetShards& target) const;

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "store/base/time.h"
+#include "store/op/database_binding.h"
 #include "store/op/session_key.h"
 #include "store/op/session_policy.h"
 #include "store/sessions/value/field_names.h"
@@ -44,7 +45,8 @@ class CaptureSink {
   // Called first: once for the serial, and once per namespace.
   virtual void OnSerial(uint64_t serial) = 0;
   /// Sessions and revocations refer to `id`. `policy` is nullptr if the default policy applies.
-  virtual void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) = 0;
+  virtual void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy,
+                           DatabaseBinding binding) = 0;
 
   // Called afterwards, in any order.
   virtual void OnSession(const CapturedSession& session) = 0;

@@ -72,7 +72,13 @@ const SessionPolicy& Namespaces::PolicyOf(const Namespace* ns) const {
 void Namespaces::SetPolicy(std::string_view name, const SessionPolicy& policy, TimeMs time) {
   Namespace& changed = Make(name);
   const auto remember = [&](Namespace& ns) {
-    const TimeMs before = PolicyOf(&ns).tombstone_ms;
+    const SessionPolicy& old = PolicyOf(&ns);
+    const bool keeps_preset = policy.preset == old.preset;
+    ns.findings.has_longer_idle &=
+        keeps_preset && policy.is_idle_chosen && policy.idle_ms <= old.idle_ms;
+    ns.findings.has_longer_abs &=
+        keeps_preset && policy.is_abs_chosen && policy.abs_ms <= old.abs_ms;
+    const TimeMs before = old.tombstone_ms;
     if (before == policy.tombstone_ms) return;
     has_past_tombstones_ = true;
     if (!ns.past_tombstones.empty() && ns.past_tombstones.back().until == time) return;
@@ -98,6 +104,37 @@ const SessionPolicy& Namespaces::MostReplicas() const {
     if (ns.policy && ns.policy->ack_replicas > most->ack_replicas) most = &*ns.policy;
   });
   return *most;
+}
+
+void Namespaces::SetBinding(Namespace& ns, DatabaseBinding binding) {
+  ns.binding = binding;
+  if (binding != DatabaseBinding::kUnbound) ns.findings.second_db.reset();
+  if (IsDecided(binding) && binding != common_binding_)
+    common_binding_ = IsDecided(common_binding_) ? DatabaseBinding::kLifted : binding;
+}
+
+void Namespaces::RecordDatabase(const Namespace& ns, uint32_t db) const {
+  NamespaceFindings& findings = ns.findings;
+  if (!findings.first_db) findings.first_db = db;
+  if (findings.first_db == db || findings.second_db) [[likely]]
+    return;
+  findings.second_db = db;
+  with_findings_.insert(ns.id);
+}
+
+void Namespaces::RecordTimeouts(const Namespace& ns, TimeMs idle_ms, TimeMs abs_ms) const {
+  const SessionPolicy& policy = PolicyOf(&ns);
+  const bool longer_idle = policy.is_idle_chosen && std::min(idle_ms, abs_ms) > policy.idle_ms;
+  const bool longer_abs = policy.is_abs_chosen && abs_ms > policy.abs_ms;
+  if ((!longer_idle && !longer_abs) || policy.preset == PolicyPreset::kEnforce) [[likely]]
+    return;
+  ns.findings.has_longer_idle |= longer_idle;
+  ns.findings.has_longer_abs |= longer_abs;
+  with_findings_.insert(ns.id);
+}
+
+void Namespaces::ForgetFindings() const {
+  for (const uint32_t id : std::exchange(with_findings_, {})) At(id).findings = {};
 }
 
 void Namespaces::CountScattered(const SessionView& session, int change) {
@@ -133,15 +170,17 @@ std::unique_ptr<Namespaces> Namespaces::Flush() {
   std::swap(free_, old->free_);
   std::swap(shapes_, old->shapes_);
   with_scattered_.clear();
+  with_findings_.clear();
   std::swap(has_past_tombstones_, old->has_past_tombstones_);
   old->ForEach([this](Namespace& ns) {
     ns.counters.destroyed += ns.counts.live;
-    if (!ns.policy) {
+    if (!ns.policy && ns.binding == DatabaseBinding::kUnrecorded) {
       freed_counters_ += ns.counters;
       return;
     }
     Namespace& fresh = Make(ns.name);
     fresh.policy = ns.policy;
+    fresh.binding = ns.binding;
     fresh.counters = ns.counters;
   });
   return old;

@@ -16,6 +16,7 @@
 #include "store/base/function_ref.h"
 #include "store/base/hash.h"
 #include "store/base/time.h"
+#include "store/op/database_binding.h"
 #include "store/op/session_history_op.h"
 #include "store/op/session_policy.h"
 #include "store/sessions/deadline_counts.h"
@@ -70,12 +71,23 @@ struct QuotaState {
   }
 };
 
+/// What this process has seen of a namespace that may deserve a warning.
+struct NamespaceFindings {
+  // The first two databases from which an unbound namespace was used.
+  std::optional<uint32_t> first_db;
+  std::optional<uint32_t> second_db;
+  // Whether a login has exceeded a chosen timeout of the policy.
+  bool has_longer_idle = false;
+  bool has_longer_abs = false;
+};
+
 /// One application: its policy, its field names and the counts of its sessions. The shapes of its
 /// sessions are stored with those of all namespaces.
 struct Namespace {
   std::string name;
   uint32_t id = 0;
   std::optional<SessionPolicy> policy;  // nullopt: the policy of kDefaultNamespace applies
+  DatabaseBinding binding = DatabaseBinding::kUnrecorded;  // see BindingOf
   std::unique_ptr<FieldNames> names;
 
   // Sessions in memory that no revocation covers, including expired ones.
@@ -96,6 +108,7 @@ struct Namespace {
   std::vector<PastTombstone> past_tombstones;
 
   mutable QuotaState quota_state;
+  mutable NamespaceFindings findings;
 
   /// The first revocation that covers a session of `user` with this serial, or nullptr.
   [[nodiscard]] const Revocation* Covering(std::string_view user, uint64_t serial) const;
@@ -104,7 +117,7 @@ struct Namespace {
 };
 
 /// The namespaces by name and id. A namespace is created with its first session or policy, and
-/// is kept for the counters of SESSION.STATS. FLUSHALL frees those without a policy.
+/// is kept for the counters of SESSION.STATS. FLUSHALL frees those without a policy or binding.
 class Namespaces {
  public:
   /// `seed` keys the hashes of the names.
@@ -127,6 +140,23 @@ class Namespaces {
   /// The policy that waits for the most replicas.
   [[nodiscard]] const SessionPolicy& MostReplicas() const;
 
+  /// Whether the bindings of all older namespaces are recorded, so that any other one is new. The
+  /// record of `default` shows that. A state without it can be read by 0.7.0.
+  [[nodiscard]] bool records_bindings() const {
+    return by_id_[0]->binding != DatabaseBinding::kUnrecorded;
+  }
+  void SetBinding(Namespace& ns, DatabaseBinding binding);
+  /// Whether `db` is the only database that any binding has named, and none is unbound or lifted.
+  [[nodiscard]] bool AreAllBoundTo(uint32_t db) const { return common_binding_ == BoundTo(db); }
+
+  /// Records that a client in `db` has used the unbound namespace `ns`.
+  void RecordDatabase(const Namespace& ns, uint32_t db) const;
+  /// Records the timeouts of a user's session, if they exceed a chosen one of the policy.
+  void RecordTimeouts(const Namespace& ns, TimeMs idle_ms, TimeMs abs_ms) const;
+  /// The ids of the namespaces whose findings may deserve a warning.
+  [[nodiscard]] const std::set<uint32_t>& with_findings() const { return with_findings_; }
+  void ForgetFindings() const;
+
   /// Counts an added (+1) or freed (-1) session if it is scattered (outside its user's slot).
   void CountScattered(const SessionView& session, int change);
   /// The names of the namespaces that have scattered sessions.
@@ -138,7 +168,7 @@ class Namespaces {
   /// expired by `now` are freed.
   void ForgetPastTombstones(TimeMs now);
 
-  /// Resets the namespaces for FLUSHALL, keeping the policies. Returns the old namespaces,
+  /// Resets the namespaces for FLUSHALL, keeping policies and bindings. Returns the old namespaces,
   /// which are needed to read the flushed sessions until those are freed.
   [[nodiscard]] std::unique_ptr<Namespaces> Flush();
 
@@ -161,6 +191,8 @@ class Namespaces {
   std::vector<uint32_t> free_;
   SessionShapes shapes_;
   std::set<std::string> with_scattered_;
+  mutable std::set<uint32_t> with_findings_;
+  DatabaseBinding common_binding_ = DatabaseBinding::kPending;  // kLifted: there are several
   SessionCounters freed_counters_;
   bool has_past_tombstones_ = false;
   bool has_acks_ = false;

@@ -22,7 +22,7 @@ SessionCapture::SessionCapture(SessionSpace& space, TimeMs time, CaptureSink& si
       user_sink_(*this) {
   sink.OnSerial(serial_);
   std::as_const(space).namespaces().ForEach([&](const Namespace& ns) {
-    sink.OnNamespace(ns.id, ns.name, ns.policy ? &*ns.policy : nullptr);
+    sink.OnNamespace(ns.id, ns.name, ns.policy ? &*ns.policy : nullptr, ns.binding);
     retentions_.resize(ns.id + 1);
     retentions_[ns.id] = {space.PolicyOf(&ns).history_ms, ns.policy_id(), &cuts_};
   });

@@ -35,6 +35,12 @@ Result<void> SessionLoader::AddNamespace(uint32_t id, std::string_view name,
   return {};
 }
 
+Result<void> SessionLoader::SetBinding(uint32_t id, DatabaseBinding binding) {
+  TRY(const uint32_t ns, FindNamespace(id));
+  space_.namespaces().SetBinding(space_.namespaces().At(ns), binding);
+  return {};
+}
+
 Result<uint32_t> SessionLoader::FindNamespace(uint32_t id) const {
   if (id >= namespaces_.size() || namespaces_[id] == 0)
     return Fail(Code::kDamaged, "there is no namespace with the number {}", id);

@@ -31,6 +31,7 @@ class SessionLoader {
   void SetSerial(uint64_t serial);
   [[nodiscard]] Result<void> AddNamespace(uint32_t id, std::string_view name,
                                           const SessionPolicy* policy);
+  [[nodiscard]] Result<void> SetBinding(uint32_t id, DatabaseBinding binding);
 
   /// A SessionShape. `ns` is the namespace's id in the capture.
   struct Shape {

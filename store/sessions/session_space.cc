@@ -99,6 +99,10 @@ void SessionSpace::Apply(const RecordHeader& header, const Op& op) {
     CHECK(Decode(op, revoked));
     users_.index().Remember(namespaces().Make(revoked.ns).id, revoked.user, revoked.at,
                             revoked.until);
+  } else if (op.kind == kOpSessionDatabase) {
+    SessionDatabaseOp database;
+    CHECK(Decode(op, database));
+    namespaces().SetBinding(namespaces().Make(database.ns), database.binding);
   } else {
     SessionPolicyOp policy;
     CHECK(op.kind == kOpSessionPolicy && Decode(op, policy));
@@ -413,6 +417,8 @@ void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)>
       emit(fmt::format("count ns={} live={} anonymous={} bytes={} anonymous_bytes={}",
                        HexText(ns.name), counts.live, counts.anonymous, counts.bytes,
                        counts.anonymous_bytes));
+    if (ns.binding >= DatabaseBinding::kLifted)
+      emit(fmt::format("database ns={} {}", HexText(ns.name), static_cast<uint32_t>(ns.binding)));
     if (!ns.policy) return;
     const SessionPolicy& policy = *ns.policy;
     emit(fmt::format("policy ns={} {} {} {} {} {} {} {} {} {} {} {} {} {} {} {} {}",

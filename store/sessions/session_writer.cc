@@ -81,6 +81,8 @@ Entry* SessionWriter::Insert(const SessionKey& key, std::string_view value, Time
 Entry* SessionWriter::Store(const SessionKey& key, Entry* entry) {
   Namespace& ns = sessions_.namespaces().At(draft_.head.ns);
   const TimeMs deadline = draft_.deadline();
+  if (!draft_.head.anonymous())
+    sessions_.namespaces().RecordTimeouts(ns, draft_.head.idle_ms, draft_.head.abs_ms);
   CountedSession before;
   size_t kept = 0;
   if (entry != nullptr) {

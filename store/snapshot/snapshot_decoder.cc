@@ -56,6 +56,8 @@ Result<void> SnapshotDecoder::Item(ItemKind kind) {
       return Shape(/*is_shared=*/true);
     case ItemKind::kNamespace:
       return Namespace();
+    case ItemKind::kBinding:
+      return Binding();
     case ItemKind::kOrigin: {
       const std::string_view origin = in_.Sized();
       if (!in_.ok()) return NotWellFormed();
@@ -98,6 +100,13 @@ Result<void> SnapshotDecoder::Namespace() {
   if (!in_.ok() || (!bytes.empty() && !ReadPolicy(bytes, policy))) return NotWellFormed();
   if (loader_ == nullptr) return {};
   return loader_->sessions().AddNamespace(id, name, bytes.empty() ? nullptr : &policy);
+}
+
+Result<void> SnapshotDecoder::Binding() {
+  const uint32_t id = U32();
+  const DatabaseBinding binding{U32()};
+  if (!in_.ok() || binding == DatabaseBinding::kUnrecorded) return NotWellFormed();
+  return loader_ == nullptr ? Result<void>() : loader_->sessions().SetBinding(id, binding);
 }
 
 Result<void> SnapshotDecoder::Shape(bool is_shared) {

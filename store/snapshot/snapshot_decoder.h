@@ -34,6 +34,7 @@ class SnapshotDecoder {
  private:
   [[nodiscard]] Result<void> Item(ItemKind kind);
   [[nodiscard]] Result<void> Namespace();
+  [[nodiscard]] Result<void> Binding();
   [[nodiscard]] Result<void> Shape(bool is_shared);
   [[nodiscard]] Result<void> Session(bool lone);
   [[nodiscard]] Result<void> Tombstone(bool is_rotated);

@@ -8,6 +8,7 @@
 #include "store/collections/hash_value.h"
 #include "store/collections/stream_type.h"
 #include "store/collections/value_types.h"
+#include "store/keyspace/keyspace.h"
 #include "store/op/session_op.h"
 #include "store/sessions/session_space.h"
 #include "store/sessions/value/session_shape.h"
@@ -19,9 +20,12 @@ constexpr size_t kBlockBytes = 64 << 10;  // A block is closed once its items re
 
 }  // namespace
 
-SnapshotEncoder::SnapshotEncoder(const SnapshotHeader& header, std::string_view origin,
-                                 int zstd_level)
-    : time_(header.time_ms), out_(EncodeSnapshotHeader(header)) {
+SnapshotEncoder::SnapshotEncoder(const Keyspace& keys, const SnapshotHeader& header,
+                                 std::string_view origin, int zstd_level)
+    : time_(header.time_ms),
+      out_(EncodeSnapshotHeader(header, keys.sessions().namespaces().records_bindings()
+                                            ? kSnapshotVersion
+                                            : kLastReleaseSnapshotVersion)) {
   salt_ = SnapshotSalt(out_);
   if (zstd_level != 0) compressor_.emplace(zstd_level);
   if (origin.empty()) return;
@@ -69,13 +73,19 @@ void SnapshotEncoder::OnSerial(uint64_t serial) {
   Number(serial);
 }
 
-void SnapshotEncoder::OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) {
+void SnapshotEncoder::OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy,
+                                  DatabaseBinding binding) {
   Begin(ItemKind::kNamespace);
   Number(id);
   AppendSized(items_, name);
   std::string bytes;
   if (policy != nullptr) AppendPolicy(bytes, *policy);
   AppendSized(items_, bytes);
+  if (binding != DatabaseBinding::kUnrecorded) {
+    Begin(ItemKind::kBinding);
+    Number(id);
+    Number(static_cast<uint32_t>(binding));
+  }
   EndItem();
 }
 

@@ -19,7 +19,8 @@ class Keyspace;
 class SnapshotEncoder final : public CaptureSink {
  public:
   /// A `zstd_level` of 0 disables compression. `origin` is Keyspace::origin(), or empty to omit it.
-  SnapshotEncoder(const SnapshotHeader& header, std::string_view origin, int zstd_level);
+  SnapshotEncoder(const Keyspace& keys, const SnapshotHeader& header, std::string_view origin,
+                  int zstd_level);
 
   /// Emits the last block of items and the end block.
   void Finish();
@@ -37,7 +38,8 @@ class SnapshotEncoder final : public CaptureSink {
   [[nodiscard]] uint64_t entries() const { return end_.entries; }
 
   void OnSerial(uint64_t serial) override;
-  void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) override;
+  void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy,
+                   DatabaseBinding binding) override;
   void OnSession(const CapturedSession& session) override;
   void OnTombstone(const SessionKey& key, TimeMs until) override;
   void OnRotatedToken(const SessionKey& key, TimeMs until, const RotatedToken& rotated) override;

@@ -36,10 +36,10 @@ constexpr TimeMs kSameClockMs = 100;
 
 }  // namespace
 
-std::string EncodeSnapshotHeader(const SnapshotHeader& header) {
+std::string EncodeSnapshotHeader(const SnapshotHeader& header, uint32_t version) {
   std::string out(kSnapshotHeaderBytes, '\0');
   std::memcpy(out.data(), kMagic.data(), kMagic.size());
-  StoreInt(out.data() + kVersionAt, kSnapshotVersion);
+  StoreInt(out.data() + kVersionAt, version);
   StoreInt(out.data() + kHeaderSizeAt, static_cast<uint32_t>(kSnapshotHeaderBytes));
   std::memcpy(out.data() + kHistoryAt, header.history.data(), header.history.size());
   StoreInt(out.data() + kSequenceAt, header.sequence);

@@ -22,11 +22,14 @@ struct SnapshotHeader {
   TimeMs clock_skew_ms = 0;   // this machine's wall clock minus the one that clients see
 };
 
-/// The format that is written. All earlier ones are read, because each only adds to the last.
-inline constexpr uint32_t kSnapshotVersion = 8;
+/// The newest format. All earlier ones are read, because each only adds to the last.
+inline constexpr uint32_t kSnapshotVersion = 9;
+/// The format for a state without bindings, which nodes of the last release may have to read.
+inline constexpr uint32_t kLastReleaseSnapshotVersion = 8;
 inline constexpr size_t kSnapshotHeaderBytes = 96;
 
-[[nodiscard]] std::string EncodeSnapshotHeader(const SnapshotHeader& header);
+[[nodiscard]] std::string EncodeSnapshotHeader(const SnapshotHeader& header,
+                                               uint32_t version = kSnapshotVersion);
 
 /// Decodes the header at the start of `bytes`.
 ///   errors  kUnavailable  written by a newer version
@@ -94,6 +97,7 @@ enum class ItemKind : uint8_t {
   kOrigin = 14,
   kRotatedToken = 15,
   kEnded = 16,
+  kBinding = 17,
 };
 
 }  // namespace cloakroom

@@ -27,7 +27,7 @@ class SnapshotScan {
   /// time and must outlive it.
   ///   header  names the newest record; its time must not precede that record or any Sweep
   SnapshotScan(Keyspace& keys, const SnapshotHeader& header, const Options& options)
-      : encoder_(header, keys.origin(), options.zstd_level),
+      : encoder_(keys, header, keys.origin(), options.zstd_level),
         capture_(keys, header.time_ms, encoder_) {}
 
   /// Scans about `units` entries, elements or KiB of large strings, at about 1 us each. Returns

@@ -27,6 +27,8 @@ CAUSES = {
     "CloakroomDiskHung": {"cloakroom_disk_hung": "0x15 1x5"},
     "CloakroomDiskFull": {"cloakroom_disk_full": "0x15 1x5"},
     "CloakroomDiskSmall": {'cloakroom_warning{kind="persistence_space"}': "0 1x20"},
+    "CloakroomSharesLogins": {'cloakroom_warning{kind="sessions_database"}': "0 1x20"},
+    "CloakroomTimeoutsOverridden": {'cloakroom_warning{kind="sessions_timeouts"}': "0 1x20"},
     "CloakroomHistoryDropped": {'cloakroom_warning{kind="memory_history"}': "0x17 1 0x5"},
     "CloakroomImageFailed": {"cloakroom_last_image_ok": "1x15 0x5"},
     "CloakroomBackupFailed": {"cloakroom_last_backup_ok": "1x15 0x5"},

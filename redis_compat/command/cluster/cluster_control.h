@@ -34,6 +34,7 @@ struct ClusterWarning {
 };
 
 struct ClusterHealth;
+class BindingAgreement;
 class CrossShardLogins;
 class RemoteSubscribers;
 class SharedScripts;
@@ -137,6 +138,8 @@ class ClusterControl {
   [[nodiscard]] virtual CrossShardLogins* logins() { return nullptr; }
   /// Asks other shards about the user of a login. nullptr: there is only one shard.
   [[nodiscard]] virtual UserChecks* user_checks() { return nullptr; }
+  /// Binds namespaces to databases in all shards. nullptr: there is only one shard.
+  [[nodiscard]] virtual BindingAgreement* bindings() { return nullptr; }
   /// The scripts of all nodes. nullptr: this node knows only its own.
   [[nodiscard]] virtual SharedScripts* scripts() { return nullptr; }
   /// Records the bytes of the forwarded request that is being executed. Empty: none.

@@ -3,7 +3,9 @@
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/database_index.h"
+#include "redis_compat/modules/sessions/session_database.h"
 #include "redis_compat/modules/sessions/session_waits.h"
+#include "store/operations/sessions/namespace_binding.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -48,6 +50,9 @@ Result<void> FlushDb(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> FlushAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(ParseFlushMode(ctx, args));
   TRY(const bool is_complete, AwaitDepartures(ctx, "", ""));
+  // A namespace from before bindings would be freed, and then count as new.
+  if (ctx.keys.sessions().NamespaceCount() > 1 && MayRecordBindings(ctx))
+    BeginBindings(ctx.keys.sessions(), ctx.batch);
   ctx.batch.FlushAll();
   if (ctx.keys.sessions().table().size() > 0) ctx.batch.Require(AckLevel::kSafe);
   return is_complete ? reply.Ok() : ReplyEnded(0, false, reply);

@@ -13,6 +13,7 @@
 #include "redis_compat/modules/rows/row_options.h"
 #include "redis_compat/modules/rows/user_filter.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_database.h"
 #include "redis_compat/modules/sessions/session_routing.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "redis_compat/routing/footprint.h"
@@ -313,6 +314,7 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   else
     TRY_VOID(CheckCapacityToRevoke(ctx, args[1]));
   WaitUntilFinal(ctx, args[1]);
+  ExpectNamespace(ctx, args[1]);
   // Deleting the user's row frees enough memory for the revocation mark.
   const bool lacks_memory = !old.exists() && ctx.shard.evictor().IsStuck();
   RevokeUser(ctx.keys.sessions(), args[1], args[2], {}, ctx.now, ctx.batch, {}, lacks_memory);

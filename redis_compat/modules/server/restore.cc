@@ -16,7 +16,9 @@
 #include "redis_compat/modules/await_job.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/cross_shard_logins.h"
+#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
+#include "store/op/op_reader.h"
 #include "store/op/session_op.h"
 #include "store/op/session_place_op.h"
 #include "store/restore/restore_target.h"
@@ -114,6 +116,10 @@ Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
                 cluster == nullptr ? "READONLY" : "TRYAGAIN");
   RestoreTarget& target = ctx.services.restore();
   if (request.operation == kContents) return reply.Bulk(Encode(target.Contents(request.body)));
+  // The tool sends a backup's bindings first, in a request of their own.
+  if (Op op; request.operation == kLoad && cluster != nullptr && OpReader(request.body).Next(op) &&
+             op.kind == kOpSessionDatabase)
+    TRY_VOID(CheckSupport(cluster->topology(), Feature::kBindings, "this backup needs"));
   TRY(const bool is_new, target.Admit(request));
   RestoreStatus status = target.Status(/*with_slots=*/request.operation == kStatus);
   if (is_new) {

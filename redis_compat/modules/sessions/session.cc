@@ -179,6 +179,23 @@ struct PolicyArguments {
   }
 };
 
+struct DatabaseArguments : PolicyArguments {
+  static constexpr std::string_view kSyntax = "ns [index | ANY]";
+};
+
+std::optional<uint32_t> LocateNamespace(Args args) { return SlotOf(args[1]); }
+
+/// A site must not take a namespace from another, so this is outside the `session` ACL category.
+constexpr CommandSpec DatabaseRow() {
+  CommandSpec row = SessionRow<DatabaseArguments>(
+      "session.database", -2,
+      kAudited | kWrite | kReadsWithoutOptions | kShowsKey | kNoScript | kNoMulti, kNoKeys,
+      "Shows, moves or lifts the binding of a namespace to a database", SessionDatabase,
+      {.locate = LocateNamespace});
+  row.categories = "admin dangerous";
+  return Newer(row, "0.8.0");
+}
+
 Result<void> SessionHelp(CommandContext& ctx, Args args, Reply& reply);
 
 constexpr CommandSpec kSession[] = {
@@ -287,6 +304,7 @@ constexpr CommandSpec kSession[] = {
     SessionRow<PolicyArguments>(
         "session.policy", -2, kAudited | kWrite | kReadsWithoutOptions | kFast | kShowsKey, kNoKeys,
         "Shows or sets the session policy of a namespace", SessionPolicyCommand, kPolicyRouting),
+    DatabaseRow(),
     SessionRow<opt::Command<"">>("session.namespaces", 1, kReadonly, kNoKeys,
                                  "Lists the namespaces that have sessions, rows or a policy",
                                  SessionNamespaces, kNamespacesRouting),

@@ -7,6 +7,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/services.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_database.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/base/inject_bug.h"
@@ -75,6 +76,7 @@ Result<void> SessionBlock(CommandContext& ctx, Args args, Reply& reply) {
   if (AsksToConfirm(ctx, args[1], args[2], reply)) return {};
   const SessionSpace& space = ctx.keys.sessions();
   if (space.Owns(SlotOf(args[2]))) TRY_VOID(StoreBlock(ctx, args[1], args[2], options));
+  ExpectNamespace(ctx, args[1]);
   WaitUntilFinal(ctx, args[1]);
   return ReplyEnded(
       EndSessionsOfBlocked(space, args[1], args[2], ctx.now, ctx.batch, ctx.client.auth.user),

@@ -4,6 +4,7 @@
 
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_database.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
@@ -48,6 +49,7 @@ Result<SaveRequest> SaveRequestOf(const CommandContext& ctx, const opt::SessionS
 Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PresentedToken id, IdOf(args));
   TRY(const auto& options, opt::SessionLoad::Parse(args));
+  TRY_VOID(CheckDatabase(ctx, id.ns));
   const SessionSpace& space = ctx.keys.sessions();
   const PresentedToken token = TokenOfId(space, id, ctx.now);
   const auto opened =
@@ -96,6 +98,7 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PresentedToken id, IdOf(args));
   TRY(const auto& options, opt::SessionSave::Parse(args));
+  TRY_VOID(CheckDatabase(ctx, id.ns));
   TRY(SaveRequest request, SaveRequestOf(ctx, options));
   const SessionSpace& space = ctx.keys.sessions();
   std::optional<UpdateKeeper> keeper =
@@ -110,6 +113,7 @@ Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
     HoldForReuse(ctx);
     return reply.Null();
   }
+  TRY_VOID(BindAtFirstSession(ctx, args));
   if (saved->is_login) {
     TRY_VOID(others.AgreeToPut(id.ns, TokenOfId(space, id, ctx.now), saved->user));
     if (others.NeedsEvictions()) others.Evict(saved->key);

@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "redis_compat/dispatch/executor.h"
+#include "redis_compat/modules/sessions/session_database.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/operations/sessions/device.h"
@@ -51,8 +52,9 @@ Result<void> InspectDevice(CommandContext& ctx, const opt::OfDevice& options,
 /// SESSION.BIND token [NS ns] -> nil, or the binding id and a challenge.
 Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionBind::Parse(args));
-  const auto offer = OfferBinding(ctx.keys.sessions(), TokenAt(ctx, args, 1, options), ctx.now,
-                                  ctx.random, ctx.batch);
+  const PresentedToken token = TokenAt(ctx, args, 1, options);
+  TRY_VOID(CheckDatabase(ctx, token));
+  const auto offer = OfferBinding(ctx.keys.sessions(), token, ctx.now, ctx.random, ctx.batch);
   if (!offer) return Refuse(ctx, offer.error(), reply);
   if (!*offer) return reply.Null();
   ++ctx.lookups.binding_offers;
@@ -67,6 +69,7 @@ Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const auto& options, opt::SessionProve::Parse(args));
+  TRY_VOID(CheckDatabase(ctx, args[1]));
   // A nil reply makes the browser discard its key, so wait for the current topology to be sure of
   // finding the session.
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));

@@ -6,6 +6,7 @@
 
 #include "redis_compat/dispatch/services.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_database.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_waits.h"
@@ -66,12 +67,14 @@ Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply) {
   const SessionSpace& space = ctx.keys.sessions();
   PresentedToken token(args[1]);
   token.ns = options.ns.value_or("");
+  TRY_VOID(CheckDatabase(ctx, token));
   const SessionSpace::Found found =
       space.Find((options.ns ? TokenOfId(space, token, ctx.now) : token).key, ctx.now);
   if (found.state == SessionSpace::TokenState::kLive && !found.view.anonymous())
     return reply.Null();
   const std::optional<std::string> record = FindEnded(ctx, args[1], options);
   if (!record) return reply.Null();
+  TRY_VOID(CheckDatabase(ctx, ViewEnded(*record).ns));
   WriteEnded(ctx, ViewEnded(*record), reply);
   return {};
 }
@@ -82,6 +85,7 @@ Result<void> SessionExplain(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionExplain::Parse(args));
   TRY_VOID(CheckDetail("text", args[2]));
   const std::optional<std::string> bytes = FindEnded(ctx, args[1], options);
+  TRY_VOID(CheckDatabase(ctx, bytes ? ViewEnded(*bytes).ns : options.ns.value_or("")));
   if (!bytes || args[2].empty() || ctx.shard.evictor().IsStuck()) return reply.Integer(0);
   EndedSession record = ViewEnded(*bytes);
   if (record.cause != EndCause::kLogout || !record.by.empty()) return reply.Integer(0);

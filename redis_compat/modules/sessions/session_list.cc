@@ -12,11 +12,14 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_database.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/base/inject_bug.h"
+#include "store/cluster/topology/features.h"
+#include "store/operations/sessions/namespace_binding.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session_rules.h"
@@ -78,6 +81,22 @@ NamedSession FindNamed(CommandContext& ctx, std::string_view ns, std::string_vie
   return named;
 }
 
+/// Adds the op that sets a policy, in a form that all nodes can read.
+Result<void> StorePolicy(CommandContext& ctx, std::string_view ns, SessionPolicy policy) {
+  const bool enforces = policy.preset == PolicyPreset::kEnforce;
+  if (enforces && ctx.server.cluster != nullptr)
+    TRY_VOID(
+        CheckSupport(ctx.server.cluster->topology(), Feature::kBindings, "preset enforce needs"));
+  if (!MayRecordBindings(ctx)) policy.is_idle_chosen = policy.is_abs_chosen = false;
+  // Only a state that records bindings gets the snapshot format that these settings need.
+  if (enforces || policy.is_idle_chosen || policy.is_abs_chosen)
+    BeginBindings(ctx.keys.sessions(), ctx.batch);
+  else
+    ExpectNamespace(ctx, ns);
+  Add(ctx.batch, SessionPolicyOp{ns, policy});
+  return {};
+}
+
 }  // namespace
 
 Result<void> CheckCapacityToRevoke(const CommandContext& ctx, std::string_view ns) {
@@ -137,6 +156,7 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   // SESSION.REVOKE frees memory by ending sessions, so it lacks kDenyOom and checks capacity
   // itself.
   if (options.all) TRY_VOID(CheckCapacityToRevoke(ctx, args[1]));
+  if (options.all) ExpectNamespace(ctx, args[1]);
   NamedSession except;
   except.live = separated;
   if (options.except_handle) {
@@ -162,6 +182,7 @@ Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], ""));
   if (AsksToConfirm(ctx, args[1], kEveryUser, reply)) return {};
   WaitUntilFinal(ctx, args[1]);
+  ExpectNamespace(ctx, args[1]);
   const uint64_t ended = RevokeNamespace(ctx.keys.sessions(), args[1], ctx.now, ctx.batch, by);
   return ReplyEnded(ended, is_complete, reply);
 }
@@ -208,7 +229,7 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
           Code::kUnavailable,
           "ack can only be 'server' or 'replicas N' while appendonly is no: there is no log "
           "to wait for");
-    Add(ctx.batch, SessionPolicyOp{args[1], policy});
+    TRY_VOID(StorePolicy(ctx, args[1], policy));
     if (policy.on_reuse == OnReuse::kRevoke) HoldUntilReuseIsAnnounced(ctx, args[1]);
   }
   const std::vector<PolicyItem> items = ListPolicy(policy);

@@ -6,6 +6,7 @@
 
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_database.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
@@ -105,12 +106,14 @@ Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
   TRY(const auto& options, opt::SessionCreate::Parse(args));
+  TRY_VOID(CheckDatabase(ctx, args[1]));
   OtherShards others(ctx, options);
   others.ExpectLogin(args[1], args[2]);
   const auto created = CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], args[2], options),
                                      ctx.now, ctx.random, ctx.batch);
   if (!created) return tl::unexpected(others.Refusal(created.error()));
   const IssuedSession& issued = *created;
+  TRY_VOID(BindAtFirstSession(ctx, args));
   TRY_VOID(others.AgreeToCreate(args[1], args[2]));
   if (!issued.evicted.empty() || others.NeedsEvictions()) [[unlikely]] {
     TRY_VOID(AwaitReplicasToEvict(ctx, args[1]));
@@ -124,9 +127,11 @@ Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionAnon(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const auto& options, opt::SessionAnon::Parse(args));
+  TRY_VOID(CheckDatabase(ctx, args[1]));
   TRY(const IssuedSession issued,
       CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], {}, options), ctx.now, ctx.random,
                     ctx.batch));
+  TRY_VOID(BindAtFirstSession(ctx, args));
   ApplyAckPolicy(ctx, args[1]);
   return ReplyIssued(ctx, issued, kMade, reply);
 }
@@ -138,6 +143,7 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckOwnToken("token", args[2]));
   if (!args[3].empty()) TRY_VOID(CheckUser(args[3]));
   TRY(const auto& options, opt::SessionPut::Parse(args));
+  TRY_VOID(CheckDatabase(ctx, args[1]));
   PutCondition condition;
   condition.only_new = options.nx;
   condition.only_existing = options.xx;
@@ -149,6 +155,7 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
                               ctx.random, ctx.batch);
   if (!put) return Refuse(ctx, others.Refusal(put.error()), reply);
   if (!put->done) return reply.Null();
+  TRY_VOID(BindAtFirstSession(ctx, args));
   TRY_VOID(others.AgreeToPut(args[1], TokenAt(ctx, args, 2), args[3]));
   if (others.NeedsEvictions()) others.Evict(TokenAt(ctx, args, 2).key);
   ApplyAckPolicy(ctx, args[1]);
@@ -175,6 +182,7 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   request.cap = options.cap;
   request.login_key = ctx.executor.login_key();
   const PresentedToken token = TokenAt(ctx, args, 1, options);
+  TRY_VOID(CheckDatabase(ctx, token));
   std::optional<UpdateKeeper> keeper = KeeperOf(ctx, token, options);
   if (keeper) keeper->Restrict(request.changes);
   OtherShards others(ctx, options);

@@ -31,6 +31,9 @@ Result<void> CheckNotReplaced(const CommandContext& ctx, const PresentedToken& t
 void WriteFullSession(const CommandContext& ctx, const OpenedSession& opened, const Namespace& ns,
                       const opt::SessionGet& options, Reply& reply);
 
+// session_database.cc: the database that a namespace belongs to
+Result<void> SessionDatabase(CommandContext& ctx, Args args, Reply& reply);
+
 // session_device.cc: device bindings and recent addresses
 Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply);

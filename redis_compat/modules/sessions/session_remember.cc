@@ -5,6 +5,7 @@
 
 #include <optional>
 
+#include "redis_compat/modules/sessions/session_database.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_waits.h"
@@ -23,6 +24,7 @@ Result<void> SessionRemember(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionRemember::Parse(args));
   const SessionSpace& space = ctx.keys.sessions();
   const PresentedToken token = TokenOrIdAt(ctx, args, 1, options);
+  TRY_VOID(CheckDatabase(ctx, token));
   if (const FoundSession found = FindSession(space, token.key, ctx.now, token.ns); found.entry)
     TRY_VOID(CheckMayRun(ctx, "session.rotate", space.NamespaceOf(found.view).name));
   const auto secret = RememberSession(space, token, {seconds * kSecondMs, options.secret}, ctx.now,
@@ -43,6 +45,7 @@ Result<void> SessionResume(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionResume::Parse(args));
   if (options.to) TRY_VOID(CheckOwnToken("TO", *options.to));
   TRY_VOID(CheckMayRun(ctx, "session.rotate", args[1]));
+  TRY_VOID(CheckDatabase(ctx, args[1]));
   // A nil reply makes the application delete the cookie, so be sure to find the session.
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   const SessionSpace& space = ctx.keys.sessions();
@@ -91,6 +94,7 @@ Result<void> SessionForget(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const auto& options, opt::SessionForget::Parse(args));
   TRY_VOID(CheckMayRun(ctx, "session.destroy", args[1]));
+  TRY_VOID(CheckDatabase(ctx, args[1]));
   const std::string user = UserOfDeviceId(args[2]);
   if (user.empty()) return reply.Integer(0);
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], user));

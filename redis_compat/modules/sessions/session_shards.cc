@@ -28,12 +28,6 @@ namespace {
 constexpr const char* kNewShardUnreachable =
     "-UNCERTAIN The shard of the session's new id has not answered\r\n";
 
-/// Holds the reply to an executed command until `poll` releases it.
-void HoldReply(CommandContext& ctx, decltype(Delivery::poll) poll) {
-  ctx.executor.acks().SetPolled(std::make_shared<Delivery>(Delivery{.poll = std::move(poll)}));
-  ctx.ends_login = ctx.is_polled = true;
-}
-
 /// Enforces the `ack replicas` policy for a job that has moved a session to `slot`. May suspend the
 /// command.
 Result<void> AwaitReplicas(CommandContext& ctx, const CrossShardLogins& logins, uint64_t job,
@@ -67,6 +61,11 @@ bool IsLive(const SessionSpace::Found& found) {
 }
 
 }  // namespace
+
+void HoldReply(CommandContext& ctx, decltype(Delivery::poll) poll) {
+  ctx.executor.acks().SetPolled(std::make_shared<Delivery>(Delivery{.poll = std::move(poll)}));
+  ctx.ends_login = ctx.is_polled = true;
+}
 
 void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns) {
   const ClusterControl* const cluster = ctx.server.cluster;

@@ -18,6 +18,9 @@ namespace cloakroom {
 class ClusterControl;
 class CrossShardLogins;
 
+/// Holds the reply to an executed command until `poll` releases it. A later call replaces `poll`.
+void HoldReply(CommandContext& ctx, decltype(Delivery::poll) poll);
+
 /// Holds the reply until this node's topology shows that `ns` revokes on reuse, because pipeline
 /// ordering depends on that setting. The wait is bounded, since the announcing shard may be down.
 void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns);

@@ -7,6 +7,7 @@
 
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_database.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
@@ -146,6 +147,7 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionGet::Parse(args));
   const SessionSpace& space = ctx.keys.sessions();
   const PresentedToken token = TokenAt(ctx, args, 1, options);
+  TRY_VOID(CheckDatabase(ctx, token));
   if (options.no_grace) TRY_VOID(CheckNotInGrace(ctx, token));
   const auto opened = OpenSession(space, token,
                                   {.slide = !options.no_touch,
@@ -192,6 +194,7 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
   // A request that has read the session presented its token while that was still valid.
   of_token.no_reuse = options.seen_version.has_value();
   const PresentedToken token = TokenAt(ctx, args, 1, of_token);
+  TRY_VOID(CheckDatabase(ctx, token));
   SetSessionRequest changes = ChangesOf(options);
   std::optional<UpdateKeeper> keeper = KeeperOf(ctx, token, options);
   if (keeper) keeper->Restrict(changes);
@@ -207,8 +210,10 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionIncr(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t increment, args.Integer(3, "increment is not an integer or out of range"));
   TRY(const auto& options, opt::SessionIncr::Parse(args));
-  const auto value = IncrementSession(ctx.keys.sessions(), TokenAt(ctx, args, 1, options), args[2],
-                                      increment, ctx.now, ctx.batch);
+  const PresentedToken token = TokenAt(ctx, args, 1, options);
+  TRY_VOID(CheckDatabase(ctx, token));
+  const auto value =
+      IncrementSession(ctx.keys.sessions(), token, args[2], increment, ctx.now, ctx.batch);
   if (!value) return Refuse(ctx, value.error(), reply);
   return reply.Integer(*value);
 }
@@ -216,8 +221,9 @@ Result<void> SessionIncr(CommandContext& ctx, Args args, Reply& reply) {
 /// SESSION.TOUCH token [IDLE seconds] [FOLLOW] [NS ns] -> milliseconds left.
 Result<void> SessionTouch(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionTouch::Parse(args));
-  const auto left = TouchSession(ctx.keys.sessions(), TokenAt(ctx, args, 1, options),
-                                 options.idle_ms, ctx.now, ctx.batch);
+  const PresentedToken token = TokenAt(ctx, args, 1, options);
+  TRY_VOID(CheckDatabase(ctx, token));
+  const auto left = TouchSession(ctx.keys.sessions(), token, options.idle_ms, ctx.now, ctx.batch);
   if (!left) return Refuse(ctx, left.error(), reply);
   return reply.Integer(*left);
 }
@@ -226,6 +232,9 @@ Result<void> SessionTouch(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   const size_t end = DestroyedEnd(args.all());
   TRY(const auto& options, opt::SessionDestroy::Parse(args, end));
+  if (options.ns) TRY_VOID(CheckDatabase(ctx, *options.ns));
+  for (size_t i = 1; i < end && !options.ns; ++i)
+    TRY_VOID(CheckDatabase(ctx, PresentedToken(args[i])));
   size_t elsewhere = 0;
   bool is_complete = true;
   const bool has_waited = ctx.client.wait.has_call();

@@ -34,7 +34,9 @@ void ShardLogins::OnTopologyChanged() {
 }
 
 bool ShardLogins::Change(Topology& next) {
-  return rpc_.epoch != 0 && scattered_.Change(next, member_.shard());
+  if (rpc_.epoch == 0) return false;
+  const bool binds = bindings_.Change(next);
+  return scattered_.Change(next, member_.shard()) || binds;
 }
 
 bool ShardLogins::Admit(const std::string& setting) {
@@ -47,6 +49,7 @@ bool ShardLogins::Admit(const std::string& setting) {
 
 void ShardLogins::Stop() {
   scattered_.Stop();
+  bindings_.Stop();
   cross_shard_.Stop();
   searched_.reset();
   checks_.Stop();
@@ -56,6 +59,7 @@ void ShardLogins::Stop() {
 
 bool ShardLogins::Step() {
   if (rpc_.epoch == 0) return false;
+  if (bindings_.Step()) member_.Consider();
   checks_.Step();
   checks_.ResumeEvictions([this](const SessionKey& token) { return cross_shard_.IsParked(token); });
   answers_.Step();

@@ -2,6 +2,7 @@
 
 #include "store/base/slot_set.h"
 #include "store/cluster/failover/cluster_member.h"
+#include "store/cluster/logins/binding_agreement.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/login_arrivals.h"
 #include "store/cluster/logins/scattered_namespaces.h"
@@ -20,6 +21,7 @@ class ShardLogins {
 
   [[nodiscard]] CrossShardLogins& cross_shard() { return cross_shard_; }
   [[nodiscard]] UserChecks& checks() { return checks_; }
+  [[nodiscard]] BindingAgreement& bindings() { return bindings_; }
   /// Called when the topology has changed, and when this node begins to serve.
   void OnTopologyChanged();
   /// Applies the pending setting changes to `next`: see ClusterMember::Events::change.
@@ -33,7 +35,9 @@ class ShardLogins {
   [[nodiscard]] bool IsUnderWay(const SlotSet& slots) const {
     return cross_shard_.IsUnderWay(slots);
   }
-  [[nodiscard]] bool idle() const { return cross_shard_.idle() && answers_.idle(); }
+  [[nodiscard]] bool idle() const {
+    return cross_shard_.idle() && answers_.idle() && bindings_.idle();
+  }
 
  private:
   [[nodiscard]] bool Admit(const std::string& setting);
@@ -42,6 +46,7 @@ class ShardLogins {
   ClusterMember& member_;
   const SlotMoves& moves_;
   ScatteredNamespaces scattered_;
+  BindingAgreement bindings_{rpc_};
   CrossShardLogins cross_shard_;
   LoginArrivals arrivals_{rpc_, cross_shard_};
   UserChecks checks_{rpc_};

@@ -74,7 +74,10 @@ void OpSink::PutSessionPart(const StatePart& part) {
   const SessionSpace& sessions = keys_.sessions();
   if (part.kind == StatePart::Kind::kPolicy) {
     const Namespace* const ns = sessions.FindNamespace(part.key);
-    if (ns != nullptr && ns->policy) Add(out_, SessionPolicyOp{ns->name, *ns->policy});
+    if (ns == nullptr) return;
+    if (ns->policy) Add(out_, SessionPolicyOp{ns->name, *ns->policy});
+    if (ns->binding != DatabaseBinding::kUnrecorded)
+      Add(out_, SessionDatabaseOp{ns->name, ns->binding});
   } else if (part.kind == StatePart::Kind::kHistory) {
     if (part.element.empty()) return PutLoss(part.key);
     Add(out_, SessionForgetOp{part.element, part.key});

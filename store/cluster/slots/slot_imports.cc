@@ -247,6 +247,10 @@ bool SlotImports::ApplyOps(const Import& import, const Queued& message, std::str
 bool SlotImports::ApplyOp(const Import& import, const Op& op, TimeMs shift) {
   // A shard that owns slots receives policies directly from clients, so its policy may be newer.
   if (op.kind == kOpSessionPolicy && has_slots_) return true;
+  if (op.kind == kOpSessionDatabase && has_slots_) {
+    const Namespace* const ns = context_.sessions().FindNamespace(op.key);
+    if (ns != nullptr && IsDecided(ns->binding)) return true;
+  }
   batch_.Clear();
   if (!TakeStateOp(std::as_const(shard_).keys(), shard_.now(), import.slots, op, shift, batch_))
     return false;

@@ -22,7 +22,7 @@ SlotSender::SlotSender(Keyspace& keys, const SlotSet& slots, uint64_t hash_seed,
   copier_.WalkAll();
   keys.sessions().namespaces().ForEachByName([&](const Namespace& ns) {
     // Send policies first, because sessions may expire on the receiver as soon as they arrive.
-    if (with_policies && ns.policy)
+    if (with_policies && (ns.policy || ns.binding != DatabaseBinding::kUnrecorded))
       copier_.AddFound({.kind = StatePart::Kind::kPolicy, .key = ns.name});
     if (keys.sessions().users().RevokedAt(ns, kEveryUser, keys.applied_time()) != 0)
       copier_.changes().Add(

@@ -108,6 +108,13 @@ bool TakeSessionOp(const SessionSpace& sessions, TimeMs now, const SlotSet& slot
             SessionForgetOp{forget.ns, forget.user, sessions.View(*sessions.At(key)).handle()});
     return true;
   }
+  if (SessionDatabaseOp database; op.kind == kOpSessionDatabase) {
+    if (!Decode(op, database)) return false;
+    // Another source may have used a namespace that is pending in this one.
+    const Namespace* const ns = sessions.FindNamespace(database.ns);
+    if (IsDecided(database.binding) || ns == nullptr || !IsDecided(ns->binding)) Add(out, database);
+    return true;
+  }
   SessionPolicyOp policy;
   if (op.kind != kOpSessionPolicy || !Decode(op, policy)) return false;
   Add(out, policy);

@@ -17,7 +17,9 @@ inline constexpr std::string_view kOldestRelease = "0.7.0";
 
 /// Ops, messages and settings that the last release lacks. Each value is the first build with
 /// support. A gate lives for one release: raising kOldestNodeBuild deletes every value up to it.
-enum class Feature : uint8_t {};
+enum class Feature : uint8_t {
+  kBindings = 14,  // database bindings, chosen timeouts, `preset enforce`, and snapshot format 9
+};
 
 [[nodiscard]] inline bool Supports(const TopologyNode& node, Feature feature) {
   return node.build >= static_cast<uint32_t>(feature);

@@ -85,7 +85,7 @@ constexpr std::array<std::string_view, 21> kOrder = {
 constexpr std::array<std::string_view, 2> kOnLimit = {"evict", "reject"};
 constexpr std::array<std::string_view, 2> kOnReuse = {"count", "revoke"};
 constexpr std::array<std::string_view, 2> kNoYes = {"no", "yes"};
-constexpr std::array<std::string_view, 4> kPresets = {"none", "aal1", "aal2", "aal3"};
+constexpr std::array<std::string_view, 5> kPresets = {"none", "aal1", "aal2", "aal3", "enforce"};
 constexpr std::array<std::string_view, 4> kAcks = {"server", "memory", "os", "disk"};
 constexpr std::string_view kAckReplicas = "replicas";  // "replicas" is followed by a count
 
@@ -114,25 +114,38 @@ struct Lifetimes {
   TimeMs idle_ms;
   TimeMs abs_ms;
 };
-// The reauthentication limits of NIST SP 800-63B-4, sections 2.1.3, 2.2.3 and 2.3.3. AAL1 has no
-// inactivity limit, so only the absolute timeout ends its sessions.
-constexpr TimeMs kAnyLifetime = std::numeric_limits<TimeMs>::max();
-constexpr std::array<Lifetimes, kPresets.size()> kLongest = {{{kAnyLifetime, kAnyLifetime},
-                                                              {30 * kDayMs, 30 * kDayMs},
-                                                              {kHourMs, kDayMs},
-                                                              {15 * kMinuteMs, 12 * kHourMs}}};
+
+/// The longest timeouts that the preset allows. The NIST presets have the reauthentication limits
+/// of SP 800-63B-4, sections 2.1.3, 2.2.3 and 2.3.3. AAL1 has no inactivity limit, so only the
+/// absolute timeout ends its sessions.
+Lifetimes LongestOf(const SessionPolicy& policy, bool is_anonymous) {
+  switch (policy.preset) {
+    case PolicyPreset::kNone:
+      break;
+    case PolicyPreset::kAal1:
+      return {30 * kDayMs, 30 * kDayMs};
+    case PolicyPreset::kAal2:
+      return {kHourMs, kDayMs};
+    case PolicyPreset::kAal3:
+      return {15 * kMinuteMs, 12 * kHourMs};
+    case PolicyPreset::kEnforce:
+      if (is_anonymous) return {policy.anon_idle_ms, policy.anon_abs_ms};
+      return {policy.idle_ms, policy.abs_ms};
+  }
+  return {std::numeric_limits<TimeMs>::max(), std::numeric_limits<TimeMs>::max()};
+}
 
 void ApplyPreset(SessionPolicy& policy, PolicyPreset preset) {
   policy.preset = preset;
   if (preset == PolicyPreset::kNone) return;
-  const Lifetimes& longest = kLongest[static_cast<size_t>(preset)];
+  const Lifetimes longest = LongestOf(policy, /*is_anonymous=*/false);
   policy.idle_ms = longest.idle_ms;
   policy.abs_ms = longest.abs_ms;
 }
 
 void CutLifetimes(SessionPolicy& policy) {
-  CutToPreset(policy, policy.idle_ms, policy.abs_ms);
-  CutToPreset(policy, policy.anon_idle_ms, policy.anon_abs_ms);
+  CutToPreset(policy, /*is_anonymous=*/false, policy.idle_ms, policy.abs_ms);
+  CutToPreset(policy, /*is_anonymous=*/true, policy.anon_idle_ms, policy.anon_abs_ms);
 }
 
 Result<void> SetAck(SessionPolicy& policy, std::string_view value) {
@@ -203,12 +216,15 @@ Result<void> SetPolicyItem(SessionPolicy& policy, std::string_view name, std::st
   const std::string lower = Lower(name);
   for (const NumberItem& item : kNumbers) {
     if (item.name != lower) continue;
-    TRY(const int64_t number, ReadNumber(item, value));
+    const bool is_default = Lower(value) == "default";
+    TRY(const int64_t number, is_default ? item.get(NewDefaultPolicy()) : ReadNumber(item, value));
     if (number < item.min || number > item.max)
       return Fail(Code::kOutOfRange, "{} {}, must be {} to {}", item.name, number, item.min,
                   item.max);
     item.set(policy, number);
     DCHECK(item.get(policy) == number);  // the item's range fits its member
+    if (item.name == "idle") policy.is_idle_chosen = !is_default;
+    if (item.name == "abs") policy.is_abs_chosen = !is_default;
     CutLifetimes(policy);
     return {};
   }
@@ -244,8 +260,8 @@ Result<void> SetPolicyItems(SessionPolicy& policy, StringSpan items) {
   return {};
 }
 
-bool CutToPreset(const SessionPolicy& policy, TimeMs& idle_ms, TimeMs& abs_ms) {
-  const Lifetimes& longest = kLongest[static_cast<size_t>(policy.preset)];
+bool CutToPreset(const SessionPolicy& policy, bool is_anonymous, TimeMs& idle_ms, TimeMs& abs_ms) {
+  const Lifetimes longest = LongestOf(policy, is_anonymous);
   if (idle_ms <= longest.idle_ms && abs_ms <= longest.abs_ms) return false;
   idle_ms = std::min(idle_ms, longest.idle_ms);
   abs_ms = std::min(abs_ms, longest.abs_ms);

@@ -20,8 +20,9 @@ struct PolicyItem {
 /// All items in the order of the documentation, with the values that are in force.
 [[nodiscard]] std::vector<PolicyItem> ListPolicy(const SessionPolicy& stored);
 
-/// Sets one item. Names and keywords are case-insensitive. A preset sets its own idle and abs,
-/// and shortens timeouts that exceed its limits.
+/// Sets one item. Names and keywords are case-insensitive. The value `default` gives a number
+/// its value in a new store. A NIST preset sets its own idle and abs, and shortens timeouts that
+/// exceed its limits.
 ///   errors  kInvalid     the item or value is unknown
 ///           kOutOfRange  the value is outside the item's range
 [[nodiscard]] Result<void> SetPolicyItem(SessionPolicy& policy, std::string_view name,
@@ -32,6 +33,6 @@ struct PolicyItem {
 [[nodiscard]] Result<void> SetPolicyItems(SessionPolicy& policy, StringSpan items);
 
 /// Clamps a session's timeouts to the limits of the policy's preset. Returns whether any changed.
-bool CutToPreset(const SessionPolicy& policy, TimeMs& idle_ms, TimeMs& abs_ms);
+bool CutToPreset(const SessionPolicy& policy, bool is_anonymous, TimeMs& idle_ms, TimeMs& abs_ms);
 
 }  // namespace cloakroom

@@ -95,7 +95,7 @@ SessionPutOp Restarted(const SessionSpace& space, const FoundSession& found,
       policy.preset == PolicyPreset::kNone ? now : std::max(op.auth_at, op.created);
   op.idle_ms = request.idle_ms.value_or(op.idle_ms);
   op.abs_ms = now - start + request.abs_ms.value_or(policy.abs_ms);
-  CutToPreset(policy, op.idle_ms, op.abs_ms);
+  CutToPreset(policy, /*is_anonymous=*/false, op.idle_ms, op.abs_ms);
   // Sockets close when the AuthMark changes, so the start must move even under a preset.
   const TimeMs moved_ms = (std::max<TimeMs>(op.abs_start - start, 0) + 1) % kSecondMs;
   const TimeMs shift_ms = InjectBug(Bug::kResumeKeepsMark) ? 0 : std::min(moved_ms, now - start);
@@ -152,7 +152,7 @@ Result<std::optional<IssuedSecret>> RememberSession(const SessionSpace& space,
   const Namespace& ns = space.NamespaceOf(session);
   TimeMs idle_ms = 0;
   TimeMs abs_ms = now - session.abs_start + request.for_ms;
-  CutToPreset(space.PolicyOf(&ns), idle_ms, abs_ms);
+  CutToPreset(space.PolicyOf(&ns), /*is_anonymous=*/false, idle_ms, abs_ms);
   std::optional<std::string> secret;
   std::string hash;
   std::string sealed;

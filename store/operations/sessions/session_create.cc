@@ -38,7 +38,7 @@ Result<SessionPutOp> Draft(const SessionSpace& space, const Namespace* ns,
       CheckAuthAt(space, ns, request.user, request.auth_at, anonymous ? TimeMs{0} : now, now));
   op.idle_ms = request.idle_ms.value_or(anonymous ? policy.anon_idle_ms : policy.idle_ms);
   op.abs_ms = request.abs_ms.value_or(anonymous ? policy.anon_abs_ms : policy.abs_ms);
-  CutToPreset(policy, op.idle_ms, op.abs_ms);
+  CutToPreset(policy, op.user.empty(), op.idle_ms, op.abs_ms);
   op.version = 1;
   op.has_meta = op.has_fields = true;
   op.meta = request.meta.value_or(StringSpan());
@@ -83,7 +83,7 @@ Result<SessionPutOp> Replacement(const SessionSpace& space, const SessionSpace::
   } else if (request.abs_ms && now + *request.abs_ms < old.abs()) {
     op.abs_ms = now + *request.abs_ms - old.abs_start;
   }
-  CutToPreset(policy, op.idle_ms, op.abs_ms);
+  CutToPreset(policy, op.user.empty(), op.idle_ms, op.abs_ms);
   DCHECK(login || op.abs_start + op.abs_ms <= old.abs());  // only a login extends the lifetime
   op.has_meta = request.meta.has_value();
   op.has_fields = request.fields.has_value();

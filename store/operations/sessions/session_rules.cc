@@ -72,7 +72,8 @@ SessionPutOp UnchangedPut(const SessionSpace& space, const SessionSpace::Found& 
 bool IsOverPreset(const SessionSpace& space, const SessionView& session, TimeMs now) {
   TimeMs idle_ms = now - session.last_seen() + 1;
   TimeMs abs_ms = now - std::max(session.auth_at, session.created) + 1;
-  return CutToPreset(space.PolicyOf(&space.NamespaceOf(session)), idle_ms, abs_ms);
+  return CutToPreset(space.PolicyOf(&space.NamespaceOf(session)), session.anonymous(), idle_ms,
+                     abs_ms);
 }
 
 FoundSession FindSession(const SessionSpace& space, const SessionKey& token, TimeMs now,
@@ -89,7 +90,8 @@ FoundSession FindSession(const SessionSpace& space, const SessionKey& token, Tim
   }
   SessionView& view = found.view;
   const TimeMs idle_until = view.seen + view.idle_ms;
-  found.cut = CutToPreset(space.PolicyOf(&space.NamespaceOf(view)), view.idle_ms, view.abs_ms);
+  found.cut = CutToPreset(space.PolicyOf(&space.NamespaceOf(view)), view.anonymous(), view.idle_ms,
+                          view.abs_ms);
   if (!found.cut) return found;
   if (view.unread()) view.seen = std::min(view.created, idle_until - view.idle_ms);
   if (view.deadline() <= now) found.state = SessionSpace::TokenState::kEnded;

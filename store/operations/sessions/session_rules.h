@@ -129,7 +129,7 @@ void SetLifetimes(const SetSessionRequest& request, const SessionPolicy& policy,
                   SessionOp& op) {
   op.idle_ms = request.idle_ms.value_or(op.idle_ms);
   op.abs_ms = request.abs_ms.value_or(op.abs_ms);
-  CutToPreset(policy, op.idle_ms, op.abs_ms);
+  CutToPreset(policy, op.user.empty(), op.idle_ms, op.abs_ms);
   op.abs_ms = std::max(op.abs_ms, now - op.abs_start);
 }
 

@@ -165,6 +165,7 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id
                                 is_login ? now : TimeMs{0}, now));
   }
   op.ns = id.ns;
+  op.user = user;
   op.seen = now;
   SetLifetimes({.idle_ms = request.idle_ms, .abs_ms = kSpanMsMax}, policy, now, op);
   ++op.version;

@@ -120,7 +120,7 @@ SessionLogoutOp LogoutOf(const SessionSpace::Found& found, const SetSessionReque
                      .idle_ms = request.idle_ms.value_or(policy.anon_idle_ms),
                      .abs_ms = request.abs_ms.value_or(policy.anon_abs_ms),
                      .version = found.view.version + 1};
-  CutToPreset(policy, op.idle_ms, op.abs_ms);
+  CutToPreset(policy, /*is_anonymous=*/true, op.idle_ms, op.abs_ms);
   return op;
 }
 
@@ -234,7 +234,8 @@ Result<TimeMs> TouchSession(const SessionSpace& space, const PresentedToken& tok
                             std::optional<TimeMs> idle_ms, TimeMs now, WriteBatch& batch) {
   TRY(OpenedSession opened, OpenSession(space, token, {.slide = !idle_ms}, now, batch));
   SessionView& view = opened.found.view;
-  if (idle_ms) CutToPreset(space.PolicyOf(&space.NamespaceOf(view)), *idle_ms, view.abs_ms);
+  if (idle_ms)
+    CutToPreset(space.PolicyOf(&space.NamespaceOf(view)), view.anonymous(), *idle_ms, view.abs_ms);
   if (idle_ms && *idle_ms != view.idle_ms) {
     RecordUseInMemory(opened.found, now);
     if (opened.found.cut) AddCut(space, opened.found, now, batch);

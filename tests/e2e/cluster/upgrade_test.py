@@ -10,7 +10,9 @@ import unittest.mock
 import servers
 from cluster.cluster_shards_test import Site
 from clusters import Node, ShardsCase, are_whole, is_level, is_whole, primary_of
-from on_disk import wait_for
+from on_disk import InFolder, wait_for
+from resp import ReplyError
+from sessions.databases_test import admitted, back_up_and_restore, log_in, warnings
 
 OLD_BUILD = os.environ.get("CLOAKROOM_OLD_BUILD", "")
 
@@ -135,6 +137,64 @@ class From070(UpgradeCase):
             self.promote(node, nodes)
             self.assertIsNotNone(node.insist("SESSION.GET", kept))
             self.assertIsNone(node.insist("SESSION.GET", ended))
+
+    def test_old_namespace_stays_unbound_in_shards_that_never_had_it(self) -> None:
+        with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
+            nodes = self.grow(3, 0)
+        for namespace in "old", "restored":
+            log_in(self.connect(nodes[0]), 0, namespace)
+        target = self.grow(2, 0)
+        back_up_and_restore(self, nodes[0].port, target[0].port)
+        self.assertEqual(admitted(self.connect(target[0]), "restored"), {0, 1})
+        for node in nodes:
+            node.server.stop()
+            node.start()
+            wait_for(lambda: all(is_level(each, 3) for each in nodes))
+            if node is nodes[0]:
+                self.assertEqual(admitted(self.connect(node), "mixed"), {0, 1})
+                node.insist("SESSION.POLICY", "mixed", "SET", "idle", 600)
+                with self.assertRaisesRegex(ReplyError, "after 0.7.0 on all nodes|preset must be"):
+                    node.insist("SESSION.POLICY", "mixed", "SET", "preset", "enforce")
+        client = self.connect(nodes[1])
+        self.assertEqual([admitted(client, each) for each in ("old", "mixed", "new")],
+                         [{0, 1}, {0, 1}, {1}])
+
+
+class StandaloneFrom070(InFolder):
+    def start_old(self):
+        with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
+            return self.start()
+
+    def test_old_namespaces_stay_unbound_and_old_timeouts_do_not_warn(self) -> None:
+        client = self.start_old()
+        client.call("SESSION.POLICY", "shop", "SET", "idle", 600)
+        token, _ = log_in(client, 0), log_in(client, 0, "flushed")
+        client = self.restart()
+        client.call("SESSION.CREATE", "shop", "ana", "IDLE", 6000)
+        self.assertNotIn("sessions_", warnings(client))
+        client.call("SELECT", 1)
+        self.assertIsNotNone(client.call("SESSION.GET", token))
+        self.assertIn("'shop' is used from the databases 0 and 1", warnings(client))
+        client.call("FLUSHALL")
+        client = self.restart()
+        self.assertEqual([admitted(client, each) for each in ("shop", "flushed", "new")],
+                         [{0, 1}, {0, 1}, {1}])
+
+    def test_state_without_a_new_namespace_stays_readable_for_the_old_primary(self) -> None:
+        log_in(self.start_old(), 0)
+        client = self.restart()
+        client.call("SAVE")
+        token = log_in(client, 0)
+        self.server.stop()
+        self.assertIsNotNone(self.start_old().call("SESSION.GET", token))
+
+    def test_new_tool_restores_into_the_old_server(self) -> None:
+        self.start_old().call("SET", "key", "value")
+        with servers.cloakroom(binary=f"{OLD_BUILD}/cloakroom-server") as target:
+            back_up_and_restore(self, self.server.port, target.port)
+            client = target.connect()
+            self.assertEqual(client.call("GET", "key"), b"value")
+            client.close()
 
 
 if __name__ == "__main__":

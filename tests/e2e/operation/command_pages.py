@@ -35,6 +35,7 @@ SECTIONS = {
         r"SESSION\.(LIST|SCAN|NAMESPACES|STATS)": "sessions.md#listing-and-statistics",
         r"SESSION\.CHECK": "sessions.md#liveness-checks",
         r"SESSION\.(WHY|ENDED|EXPLAIN)": "sessions.md#history",
+        r"SESSION\.DATABASE": "sessions.md#databases",
         r"SESSION\.POLICY": "sessions.md#policy",
         r"SESSION\.HELP": "sessions.md",
     },

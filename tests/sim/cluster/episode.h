@@ -178,6 +178,12 @@ void SkipIdleTimeouts(World& world);
 /// A laxer preset undoes no logout or update of a session that had expired under a stricter one.
 void OutlivePreset(Episode& episode);
 
+// database_episodes.cc
+
+/// Of two databases that store a namespace's first sessions at once, one gets it in all shards. No
+/// fault or slot migration undoes that, or an operator's change of the binding.
+void RaceForDatabase(Episode& episode);
+
 // phone_episodes.cc
 
 /// Under `repeat-rotation`, a token can repeat its renewal through any fault, and do nothing else.

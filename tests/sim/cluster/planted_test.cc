@@ -285,6 +285,9 @@ INSTANTIATE_TEST_SUITE_P(Atomic, WorkloadPlantedTest,
 INSTANTIATE_TEST_SUITE_P(FirstStray, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kMissesFirstScattered, "MissesFirstStray")),
                          kName);
+INSTANTIATE_TEST_SUITE_P(Databases, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kBindingSkipsShards, "BindingSkipsShards")),
+                         kName);
 INSTANTIATE_TEST_SUITE_P(Pipelines, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kPipelineOvertakes, "PipelineOvertakes")),
                          kName);

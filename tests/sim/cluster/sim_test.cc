@@ -154,7 +154,7 @@ INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
                                          "FinalEvictions", "FinalRevocations", "LateRevocations",
                                          "Updates", "FinalUpdates", "Remembered", "TimedOut",
                                          "Unread", "Admission", "QueuedLogins", "Phones", "Seen",
-                                         "Presets", "TimeLimits"),
+                                         "Presets", "TimeLimits", "Databases"),
                          kWorkloadName);
 
 INSTANTIATE_TEST_SUITE_P(Tracking, ClusterWorkloadTest, testing::Values("Caches"), kWorkloadName);

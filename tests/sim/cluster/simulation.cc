@@ -44,6 +44,7 @@ const std::vector<Workload>& Workloads() {
       {"LateSaves", {SaveLate}},
       {"StaleLogins", {RaceStaleLogin}},
       {"FirstStray", {ScatterNamespace}},
+      {"Databases", {RaceForDatabase}},
       {"Caps", {RaceForCap}},
       {"Evictions", {NameEvicted}},
       {"Pipelines", {SendPipelines}},

@@ -45,6 +45,7 @@ WriteBatch OneOfEach() {
   Add(batch, SessionPolicyOp{"shop", replicated});
   Add(batch, SessionTrimUserOp{"shop", "ana", 1'700'000'000'000, 300, 11});
   Add(batch, SessionFirstUseOp{KeyOf(6)});
+  Add(batch, SessionDatabaseOp{"shop", BoundTo(200)});
   return batch;
 }
 
@@ -70,6 +71,9 @@ TEST(SessionOpTest, AQuotaFollowsTheRestOfThePolicy) {
   const std::string earlier_settings = with + std::string("\x01\x14\x00", 3);
   EXPECT_TRUE(ReadPolicy(earlier_settings + '\1', read) && read == policy);
   EXPECT_FALSE(ReadPolicy(earlier_settings + '\0', read));
+  policy.is_abs_chosen = true;
+  EXPECT_TRUE(ReadPolicy(earlier_settings + "\1\2", read) && read == policy);
+  EXPECT_FALSE(ReadPolicy(earlier_settings + '\1' + '\0', read));
 }
 
 /// Whether an op of any kind can be read.
@@ -85,6 +89,7 @@ bool DecodesAs(const Op& op) {
   SessionPolicyOp policy;
   SessionTrimUserOp trim;
   SessionFirstUseOp use;
+  SessionDatabaseOp database;
   switch (static_cast<int>(op.kind)) {
     case 64:
       return Decode(op, put, words);
@@ -104,6 +109,8 @@ bool DecodesAs(const Op& op) {
       return Decode(op, policy);
     case 79:
       return Decode(op, use);
+    case 80:
+      return Decode(op, database);
     default:
       return Decode(op, trim);
   }

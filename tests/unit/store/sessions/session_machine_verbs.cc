@@ -331,7 +331,7 @@ void SessionMachine::Touch() {
   SessionModel::Session& session = *found.session;
   model_.Cut(session);
   TimeMs abs_ms = session.abs_ms;
-  if (idle) CutToPreset(model_.Policy(session.ns), *idle, abs_ms);
+  if (idle) CutToPreset(model_.Policy(session.ns), session.user.empty(), *idle, abs_ms);
   if (idle && *idle != session.idle_ms) {
     session.idle_ms = *idle;
     session.seen = model_.now;

@@ -109,7 +109,9 @@ class SessionModel {
   }
 
   /// Cuts a session's lifetimes as its policy's preset has it.
-  void Cut(Session& session) { CutToPreset(Policy(session.ns), session.idle_ms, session.abs_ms); }
+  void Cut(Session& session) {
+    CutToPreset(Policy(session.ns), session.user.empty(), session.idle_ms, session.abs_ms);
+  }
   /// Find, for a command that may write: what is over by a preset ends now.
   Found Show(const std::string& token) {
     const Found found = Find(token);
