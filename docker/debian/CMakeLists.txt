@@ -25,8 +25,9 @@ endforeach()
 set(for_debian COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES cloakroom.service cloakroom-backup.service cloakroom-backup.timer
         DESTINATION /usr/lib/systemd/system ${for_debian})
-install(FILES cloakroom.conf DESTINATION /etc/cloakroom ${for_debian})
+install(FILES cloakroom.conf DESTINATION /usr/share/cloakroom ${for_debian})  # postinst copies it
 install(FILES cloakroom.logrotate DESTINATION /etc/logrotate.d RENAME cloakroom ${for_debian})
+install(DIRECTORY DESTINATION /etc/cloakroom ${for_debian})
 install(DIRECTORY DESTINATION /var/lib/cloakroom ${for_debian})
 install(DIRECTORY DESTINATION /var/backups/cloakroom ${for_debian})
 install(DIRECTORY DESTINATION /var/log/cloakroom ${for_debian})

@@ -16,7 +16,8 @@ from isolation import SKIPPED, own_spaces
 from on_disk import wait_for
 
 CONFIG = "/etc/cloakroom/cloakroom.conf"
-TOOLS = "systemd, dbus, init-system-helpers, iproute2, openssl, haproxy"
+AUDIT_LOG = "/var/log/cloakroom/audit.log"
+TOOLS = "systemd, dbus, init-system-helpers, iproute2, openssl, haproxy, logrotate"
 
 
 def system_for(package: pathlib.Path) -> pathlib.Path:
@@ -104,6 +105,32 @@ class Units(unittest.TestCase):
         self.shell("kill -9 $(systemctl show -P MainPID cloakroom)")
         self.until("[ $(systemctl show -P NRestarts cloakroom) = 1 ] && cloakroom-cli PING")
         self.assertEqual(self.shell("cloakroom-cli GET kept"), "yes\n")
+
+    def test_new_installation_writes_and_rotates_the_audit_log(self) -> None:
+        for user in "ana", "ben":
+            self.shell(f"logrotate --force /etc/logrotate.d/cloakroom\n"
+                       f"cloakroom-cli SESSION.CREATE shop {user}")
+            self.until(f"grep {user} {AUDIT_LOG}")
+        self.shell(f"grep ana {AUDIT_LOG}.1; sed -i /^audit-log/d {CONFIG}\n"
+                   "dpkg --remove cloakroom; dpkg -i /cloakroom.deb")
+        self.assertEqual(self.shell("cloakroom-cli CONFIG GET audit-log").split(), ["audit-log"])
+
+    # Up to 0.7.0, cloakroom.conf was a conffile without audit-log. A question would fail, because
+    # dpkg has no input.
+    def test_upgrade_asks_nothing_and_leaves_the_configuration_as_it_is(self) -> None:
+        self.shell(f"""
+            dpkg-deb --raw-extract /cloakroom.deb /earlier
+            grep -v ^audit-log /usr/share/cloakroom/cloakroom.conf > /earlier{CONFIG}
+            echo {CONFIG} >> /earlier/DEBIAN/conffiles
+            sed -i 's/^Version: .*/Version: 0.1/' /earlier/DEBIAN/control
+            dpkg-deb -Znone --build /earlier /earlier.deb""")
+        for edit in ":", f"echo maxclients 500 >> {CONFIG}":
+            self.shell(f"""
+                dpkg --purge cloakroom; dpkg -i /earlier.deb; {edit}; cp {CONFIG} /before
+                dpkg -i /cloakroom.deb; cmp {CONFIG} /before""")
+            self.assertEqual(self.shell("ls /etc/cloakroom; cloakroom-cli CONFIG GET audit-log")
+                             .split(), ["cloakroom.conf", "audit-log"])
+        self.shell(f"dpkg --purge cloakroom; dpkg -i /cloakroom.deb; grep ^audit-log {CONFIG}")
 
     # The container is the admin machine and the only node, so HAProxy finds 10.0.0.1 down.
     def test_production_guide_sets_up_scheduled_backups_through_haproxy(self) -> None:
