@@ -1,5 +1,6 @@
 #include "redis_compat/command_line.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "redis_compat/config/cluster_settings.h"
@@ -81,11 +82,7 @@ Result<void> TakeDataRequest(std::vector<std::string>& arguments, DataRequest& r
       request.check_log = true;
       continue;
     }
-    const bool known = arg == "--restore" || arg == "--restore-revoked" || arg == "--import-rdb" ||
-                       arg == "--import-aof" || arg == "--export-rdb" || arg == "--recover-until" ||
-                       arg == "--truncate-log-at" || arg == "--merge-backup" || arg == "--into" ||
-                       arg == "--recover-from" || arg == "--recover-partly";
-    if (!known) {
+    if (!IsDataOption(arg)) {
       rest.push_back(arg);
       continue;
     }
@@ -144,6 +141,14 @@ std::vector<std::string> TakeConfigPaths(std::vector<std::string>& arguments) {
 }
 
 }  // namespace
+
+bool IsDataOption(std::string_view argument) {
+  constexpr std::string_view kOptions[] = {
+      "--restore",    "--restore-revoked", "--import-rdb",      "--import-aof",
+      "--export-rdb", "--recover-until",   "--truncate-log-at", "--merge-backup",
+      "--into",       "--recover-from",    "--recover-partly",  "--check-log"};
+  return std::ranges::count(kOptions, argument) > 0;
+}
 
 Result<std::unique_ptr<Invocation>> ReadCommandLine(std::vector<std::string> arguments) {
   auto made = std::make_unique<Invocation>();

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "redis_compat/command/registry.h"
@@ -20,6 +21,9 @@ struct Invocation {
   Registry registry;  // all commands, with rename-command applied
   std::vector<ConfigReader::Remark> remarks;
 };
+
+/// Whether `argument` is an option of DataRequest, such as "--restore".
+[[nodiscard]] bool IsDataOption(std::string_view argument);
 
 /// Parses the arguments after the program name, and the configuration files that they name.
 [[nodiscard]] Result<std::unique_ptr<Invocation>> ReadCommandLine(

@@ -25,6 +25,7 @@
 #include "redis_compat/config/cluster_secrets.h"
 #include "redis_compat/config/config_arguments.h"
 #include "redis_compat/config/config_file.h"
+#include "redis_compat/config/missing_values.h"
 #include "redis_compat/connections/listening/file_limit.h"
 #include "redis_compat/connections/listening/server_tls.h"
 #include "redis_compat/connections/server_env.h"
@@ -355,10 +356,12 @@ int Main(std::vector<std::string> arguments) {
     std::fputs(HelpText(), stdout);
     return 0;
   }
-  const Result<std::unique_ptr<Invocation>> read = ReadCommandLine(std::move(arguments));
+  const MissingValues missing(arguments, [](std::string_view each) { return IsDataOption(each); });
+  Result<std::unique_ptr<Invocation>> read = Fail(Code::kInvalid, "an option has no value");
+  if (!missing.exposes_secret()) read = ReadCommandLine(std::move(arguments));
   if (!read) {
     std::fprintf(stderr, "\n*** FATAL CONFIG FILE ERROR (Cloakroom %s) ***\n%s\n",
-                 kCloakroomVersion.data(), read.error().message.c_str());
+                 kCloakroomVersion.data(), missing.Explain(read.error().message).c_str());
     return 1;
   }
   WipeStack();
@@ -368,7 +371,7 @@ int Main(std::vector<std::string> arguments) {
   DirectoryLock lock;
   if (const Result<void> ready = PrepareProcess(settings, invocation.data, supervisor, lock);
       !ready) {
-    std::fprintf(stderr, "%s\n", ready.error().message.c_str());
+    std::fprintf(stderr, "%s\n", missing.Explain(ready.error().message).c_str());
     return 1;
   }
   if (!invocation.data.is_tool()) {
@@ -386,10 +389,11 @@ int Main(std::vector<std::string> arguments) {
   // Read this setting now, because Serve() moves the settings away.
   const bool has_log_on_stdout = settings.log_file.empty();
   if (const Result<void> served = Serve(invocation, supervisor, lock); !served) {
-    Log(LogLevel::kWarning, "{}", served.error().message);
+    const std::string message = missing.Explain(served.error().message);
+    Log(LogLevel::kWarning, "{}", message);
     // Also print the error to stderr, because a terminal or systemd's journal does not show the log
     // file.
-    if (!has_log_on_stdout) std::fprintf(stderr, "%s\n", served.error().message.c_str());
+    if (!has_log_on_stdout) std::fprintf(stderr, "%s\n", message.c_str());
     return 1;
   }
   return 0;

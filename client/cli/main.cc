@@ -226,7 +226,7 @@ int RunCommand(int argc, char** argv) {
     if (app.count("--url") > 0) ApplyUrl(app, url, endpoint, tls);
     tls.ThrowIfUnused();
   } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : kWrongUsage;
+    return ReportParseError(app, error);
   }
   endpoint.tls = tls.Chosen();
   const std::vector<std::string> args = app.remaining();
@@ -234,7 +234,9 @@ int RunCommand(int argc, char** argv) {
   using enum ReplyForm;
   const ReplyForm form = as_json ? kJson : raw ? kRaw : is_terminal ? kTerminal : kQuoted;
   const bool wants_resp3 = as_resp3 || (!as_resp2 && (form == kJson || form == kTerminal));
-  return RunArgs({endpoint, form, wants_resp3, RunOwnCommand}, args);
+  const int status = RunArgs({endpoint, form, wants_resp3, RunOwnCommand}, args);
+  if (status != 0) ReportMissingValues(app);
+  return status;
 }
 
 }  // namespace

@@ -114,13 +114,32 @@ void RefuseOption(CLI::App& app, const std::string& name, const std::string& suc
   app.add_option(name, refuse, "")->expected(0, 1)->take_last()->group("");
 }
 
+void ReportMissingValues(const CLI::App& app) {
+  for (const CLI::Option* const option : app.get_options()) {
+    if (option->get_positional()) continue;
+    for (const std::string& value : option->results())
+      if (value.starts_with('-') && app.get_option_no_throw(value) != nullptr)
+        fmt::print(stderr,
+                   "cloakroom-cli: {} needs a value, but is followed by the option {}. Is a "
+                   "variable empty?\n",
+                   option->get_name(/*positional=*/false, /*all_options=*/true), value);
+  }
+  for (const CLI::App* const command : app.get_subcommands()) ReportMissingValues(*command);
+}
+
+int ReportParseError(const CLI::App& app, const CLI::ParseError& error) {
+  if (app.exit(error) == 0) return 0;
+  ReportMissingValues(app);
+  return 2;
+}
+
 std::optional<int> ParseArguments(CLI::App& app, const std::vector<std::string>& args) {
   UsePlainHelp(app);
   try {
     // CLI11 expects the arguments in reverse order.
     app.parse(std::vector<std::string>(args.rbegin(), args.rend() - 1));
   } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : 2;
+    return ReportParseError(app, error);
   }
   return std::nullopt;
 }

@@ -216,9 +216,10 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& a
   } catch (const CLI::ExtrasError&) {  // CLI11's own message could reveal a password
     fmt::print(stderr,
                "cloakroom-cli: copy-in takes one address. See copy-in --help for options\n");
+    ReportMissingValues(app);
     return kCopyInMisused;
   } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : kCopyInMisused;
+    return ReportParseError(app, error);
   }
   Result<Endpoint> source = SourceOf(address, tls);
   if (endpoint.database != 0) source = Fail(Code::kInvalid, "copy-in keeps the databases: omit -n");

@@ -102,6 +102,57 @@ class Files(FileCase):
         self.assertEqual((self.folder / "s").stat().st_gid, group.gr_gid)
 
 
+class MissingValues(FileCase):
+    """An empty shell variable makes an option take the next option as its value."""
+
+    def failure(self, line: str) -> str:
+        self.file.write_text("bind 127.0.0.1\n")  # a file comes first, as in the container image
+        ended = subprocess.run(
+            [SERVER, str(self.file), "--port", str(servers.free_port()), *shlex.split(line)],
+            capture_output=True, text=True, timeout=60, cwd=self.folder, check=False)
+        self.assertEqual(ended.returncode, 1, line)
+        self.assertNotIn("hunter2", ended.stdout + ended.stderr, line)
+        return ended.stdout + ended.stderr
+
+    def test_failed_start_names_both_options_and_no_secret(self) -> None:
+        for line in ("--requirepass --maxmemory 128mb", "--requirepass --masterauth hunter2",
+                     "--masterauth --save 60 1", "--requirepass --check-log", "--copy-out --save",
+                     "--user --maxmemory 1gb", "--rename-command --maxmemory 1gb",
+                     "--requirepass --restore f", "--maxmemory --save", "--dir --save",
+                     "--dir --requirepass hunter2", "--dir '--requirepass hunter2'",
+                     "--dir --requirepas hunter2", "--dir --requirepass --hunter2",
+                     "--dir --restore f --requirepass hunter2", "--hz --user ana on >hunter2",
+                     "--include --save", "--restore --requirepass hunter2", "--restore --save",
+                     "--import-rdb --maxmemroy 1gb", "--recover-from --maxmemory 1gb",
+                     "--loadmodule --requirepass hunter2",
+                     "--unixsocket --daemonize no", "--aclfile --replicaof no one"):
+            option, following = " ".join(shlex.split(line)).split()[:2]
+            self.assertIn(f"{option} needs a value, but is followed by the option {following}.",
+                          self.failure(line))
+
+    def test_password_that_begins_with_dashes_is_valid_and_never_shown(self) -> None:
+        self.assertIn("an argument that begins with --", self.failure("--requirepass --hunter2 x"))
+        for password in "--hunter2", "--maxmemory", "--dir=hunter2":
+            said = self.failure(f"--requirepass {password} --hz many")
+            self.assertIn("hz", said)
+            self.assertNotIn("needs a value", said)
+            client = self.connect(self.start("--requirepass", password, "--appendonly", "no",
+                                             "--dir", tempfile.mkdtemp(dir=self.folder)))
+            self.assertEqual(client.call("AUTH", password), b"OK")
+
+    def test_failed_tool_names_both_options(self) -> None:
+        self.file.write_text("requirepass --hunter2\n")
+        tool = [str(servers.BUILD / "cloakroom-cli"), "-p", str(self.start().port)]
+        for line, said in (("-a -n 1 PING", "--pass needs a value"),
+                           ("-n --raw PING", "option --raw"), ("-a --hunter2 PING", "PONG"),
+                           ("cluster set --role --multi split", "option --multi"),
+                           ("-a --hunter2 GET", "wrong number")):
+            ended = subprocess.run([*tool, *line.split()], capture_output=True, text=True,
+                                   timeout=60, check=False)
+            self.assertIn(said, ended.stdout + ended.stderr)
+            self.assertNotIn("hunter2", ended.stdout + ended.stderr)
+
+
 class Mounts(FileCase):
     TEXT = "# ours\ntimeout      1\n"
 
