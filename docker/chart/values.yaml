@@ -22,7 +22,6 @@ config: {}
 clients:
   role: master  # or "true"
   multi: refuse  # or split
-  # uncertain: close  # for job queues
   events: all  # or own
 
 # Accounts by name, and session policies by namespace. Each upgrade applies them.

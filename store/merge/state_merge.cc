@@ -48,7 +48,9 @@ class MergedState {
                     .source->end),
         shard_(std::ranges::min(plan.parts, {}, &MergePart::shard).shard),
         is_backup_(IsOneBackup(plan)) {
-    header_.epoch = FirstEpochOf(shard_);
+    // Without a topology, only the epoch shows that the data is a cluster's.
+    const bool keeps_sign = plan.newest == nullptr && IsClusterEpoch(header_.epoch);
+    header_.epoch = FirstEpochOf(shard_) + (keeps_sign ? 1 : 0);
   }
 
   [[nodiscard]] Result<void> Copy(const MergePart& part, Keyspace& from) {

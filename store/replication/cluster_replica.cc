@@ -17,6 +17,8 @@ constexpr int64_t kFreshUs = 3'000'000;
 
 }  // namespace
 
+bool ClusterReplica::IsRestored() const { return replication_.persistence()->state_given(); }
+
 Result<void> ClusterReplica::Begin(ClusterMember& member) {
   member_ = &member;
   replication_.SetDirector(this);

@@ -72,6 +72,7 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   // ShardHost
   [[nodiscard]] Position newest() const override;
   [[nodiscard]] std::string_view origin() const override { return shard_.keys().origin(); }
+  [[nodiscard]] bool IsRestored() const override;
   [[nodiscard]] bool IsBusy() const override { return events_.is_busy(); }
   [[nodiscard]] bool WasCurrent() const override { return was_fresh_; }
   [[nodiscard]] Rollback rollback() const override { return rollback_; }

@@ -98,6 +98,10 @@ std::map<std::string, std::string> BackupSender::Settings() const {
   auto settings = options_.settings;
   if (plan_.newest != nullptr)
     settings.insert(plan_.newest->settings.begin(), plan_.newest->settings.end());
+  // The target is usually a new cluster, whose default would otherwise stay in effect.
+  if (options_.is_of_cluster.value_or(plan_.newest != nullptr ||
+                                      IsClusterEpoch(plan_.parts[0].source->end.epoch)))
+    settings.try_emplace(kUncertainSetting, "error");
   std::erase_if(settings, [](const auto& each) { return !SurvivesRecovery(each.first); });
   return settings;
 }

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,6 +21,7 @@ struct RestoreOptions {
   std::vector<std::string> snapshots;  // snapshots of one instant that cover all slots
   /// Accounts and settings in the topology's format. They override those in the snapshots.
   std::map<std::string, std::string> settings{};
+  std::optional<bool> is_of_cluster{};  // nullopt: judge by the snapshots
   bool with_sessions = true;
   int64_t id_margin = kIdMarginDefault;
   size_t piece_blocks = 16;          // see ForEachPiece

@@ -66,6 +66,13 @@ class Node:
             except ReplyError as error:
                 if not str(error).startswith("UNCERTAIN"):
                     raise
+            except EOFError:  # stands for UNCERTAIN. If the node has died, the next attempt fails
+                pass
+
+    def uncertain(self) -> str:
+        """The cluster's setting of that name, which only a backup shows."""
+        pairs = self.call("SNAPSHOT", "BEGIN")[3]
+        return dict(zip(pairs[::2], pairs[1::2])).get(b"cluster-uncertain", b"error").decode()
 
     def status(self) -> dict:
         return json.loads(self.call("CLUSTER", "STATUS"))

@@ -173,7 +173,7 @@ class AccountTests(JobTests):
 
 class BullMq(AccountTests, QueueCase):
     PROGRAM = ("node", f"{HERE}/queues/bullmq.js")
-    SHARDS, SETTINGS = 2, ["--uncertain close"]
+    SHARDS, SETTINGS = 2, []
 
     def test_listing_the_workers_needs_client_list(self):
         self.start_worker(self.start_with_accounts(), "QUEUE_ACCOUNT=jobs-worker")
@@ -185,24 +185,24 @@ class BullMq(AccountTests, QueueCase):
 class Rq(AccountTests, QueueCase):
     PROGRAM = (*PYTHON, f"{HERE}/queues/rq_app.py")
     PREFIX, REPEATS_LOST_JOB = "rq:", False
-    SHARDS, SETTINGS = 1, ["--uncertain close"]
+    SHARDS, SETTINGS = 1, []
 
 
 class Arq(AccountTests, QueueCase):
     PROGRAM = (BUILT / "arq/bin/python", "-B", f"{HERE}/queues/arq_app.py")
     PREFIX = "arq:"
-    SHARDS, SETTINGS = 1, ["--uncertain close"]
+    SHARDS, SETTINGS = 1, []
 
 
 class Dramatiq(AccountTests, QueueCase):
     PROGRAM = (*PYTHON, f"{HERE}/queues/dramatiq_app.py")
-    SHARDS, SETTINGS = 2, ["--uncertain close"]
+    SHARDS, SETTINGS = 2, []
 
 
 class Celery(AccountTests, QueueCase):
     PROGRAM = (*PYTHON, f"{HERE}/queues/celery_app.py")
     LIBRARY = "Celery"
-    SHARDS, SETTINGS = 2, ["--uncertain close", "--multi split"]
+    SHARDS, SETTINGS = 2, ["--multi split"]
 
 
 class SymfonyMessenger(JobTests, QueueCase):
@@ -214,7 +214,7 @@ class SymfonyMessenger(JobTests, QueueCase):
 class Taskiq(AccountTests, QueueCase):
     PROGRAM = (*PYTHON, f"{HERE}/queues/taskiq_app.py")
     LIBRARY = "taskiq"
-    SHARDS, SETTINGS = 2, ["--uncertain close"]
+    SHARDS, SETTINGS = 2, []
 
     def test_result_is_saved_if_all_connections_close_during_its_write(self):
         server = self.enterContext(server_under_test())
@@ -232,7 +232,7 @@ class Taskiq(AccountTests, QueueCase):
 
 class Watermill(JobTests, QueueCase):
     PROGRAM = (BUILT / "watermill",)
-    SHARDS, SETTINGS = 2, ["--uncertain close"]
+    SHARDS, SETTINGS = 2, []
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -266,7 +266,7 @@ class SocketIo(QueueCase):
         self.assert_received(1, 2)
 
     def test_broadcasts_reach_another_server_after_a_failover(self):
-        self.start_cluster(2, "socket.io", ["--uncertain close"])
+        self.start_cluster(2, "socket.io", [])
         other = next(node for node in self.nodes if node not in (self.primary, self.replica))
         self.start_servers([self.replica.port, other.port], self.primary)
         with self.hung_primary("socket.io"):

@@ -265,7 +265,7 @@ void AddClientRules(CLI::App& command, ClusterRules& rules) {
   command
       .add_option("--uncertain", rules.uncertain,
                   "What to do if a Redis command may or may not have run. close: disconnect the "
-                  "client; error: reply UNCERTAIN")
+                  "client, as in a new cluster; error: reply UNCERTAIN")
       ->check(CLI::IsMember({"close", "error"}, CLI::ignore_case));
 }
 

@@ -162,6 +162,7 @@ Result<RestoreOptions> RestoreOptionsOf(const RestoreArguments& arguments,
   options.snapshots.clear();
   for (const auto& file : backup.manifest->files) options.snapshots.push_back(backup.PathOf(file));
   options.settings = backup.manifest->settings;
+  options.is_of_cluster = !backup.manifest->cluster.empty();
   return options;
 }
 

@@ -9,7 +9,7 @@
 
 namespace cloakroom {
 
-/// A client-visible switch of CLUSTER SET. It is stored in the topology, and is off by default.
+/// A client-visible switch of CLUSTER SET. It is stored in the topology, and is off if absent.
 struct ClusterSwitch {
   std::string_view keyword;  // of CLUSTER SET
   std::string_view name;     // in the topology

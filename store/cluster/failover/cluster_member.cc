@@ -149,6 +149,9 @@ Result<void> ClusterMember::Bootstrap() {
       if (SurvivesRecovery(setting.first)) first.settings.insert(setting);
   } else {
     first.settings.emplace(kPlacementSetting, kPlaceByRing.setting);
+    // A cluster that left no origin had no such setting, and its successor must behave like it.
+    if (!host_->IsRestored() || !IsClusterEpoch(host_->newest().epoch))
+      first.settings.emplace(kUncertainSetting, "close");
   }
   return register_->Bootstrap(std::move(first));
 }

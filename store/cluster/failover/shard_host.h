@@ -24,6 +24,9 @@ class ShardHost {
   /// The encoded topology of the cluster from which the data came. Empty: unknown.
   [[nodiscard]] virtual std::string_view origin() const { return {}; }
 
+  /// Whether this process has started from a backup or another state that the operator chose.
+  [[nodiscard]] virtual bool IsRestored() const { return false; }
+
   /// Whether a long command is running and has yielded to the event loop. Until it ends, the role
   /// cannot change, and newest() may lack the command's writes.
   [[nodiscard]] virtual bool IsBusy() const { return false; }

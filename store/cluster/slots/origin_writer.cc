@@ -6,23 +6,10 @@
 #include <utility>
 
 #include "store/base/check.h"
-#include "store/cluster/topology/recovery_settings.h"
-#include "store/cluster/topology/slot_placement.h"
 #include "store/cluster/topology/topology_document.h"
 
 namespace cloakroom {
 namespace {
-
-/// Whether recovery needs the topology to be logged with the data.
-bool NeedsOrigin(const Topology& topology) {
-  const auto survives = [](const auto& setting) {
-    const bool is_default =
-        setting.first == kPlacementSetting && setting.second == kPlaceByRing.setting;
-    return SurvivesRecovery(setting.first) && !is_default;
-  };
-  return topology.shards.size() > 1 || HasStandbys(topology) ||
-         std::ranges::any_of(topology.settings, survives);
-}
 
 /// Returns the parts of shard `self`'s logged topology that recovery uses.
 auto OriginInfo(const Topology& origin, ShardId self) {
@@ -40,12 +27,6 @@ bool LacksEndedMoves(const Topology& written, const Topology& newest) {
          (written.slots != newest.slots || written.friend_slots != newest.friend_slots);
 }
 
-void CommitOrigin(Shard& shard, std::string_view origin) {
-  WriteBatch batch;
-  batch.SetOrigin(origin);
-  shard.Commit(batch);
-}
-
 }  // namespace
 
 SlotSet SlotsInOrigin(const Shard& shard, ShardId self, ClusterId cluster) {
@@ -56,10 +37,6 @@ SlotSet SlotsInOrigin(const Shard& shard, ShardId self, ClusterId cluster) {
 
 void WriteOrigin(Shard& shard, ShardId self, const Topology& newest,
                  FunctionRef<bool(ShardId from)> is_whole) {
-  if (!NeedsOrigin(newest)) {
-    if (!shard.keys().origin().empty()) CommitOrigin(shard, {});
-    return;
-  }
   Topology origin = newest;
   for (TopologyShard& each : origin.shards)
     if (each.transfer.to != self || !is_whole(each.id)) each.transfer = {};
@@ -69,7 +46,9 @@ void WriteOrigin(Shard& shard, ShardId self, const Topology& newest,
     return;
   const Result<TopologyDocumentPtr> document = EncodeTopology(std::move(origin));
   CHECK(document.has_value());  // Removing transfers from a valid topology keeps it valid.
-  CommitOrigin(shard, (*document)->bytes);
+  WriteBatch batch;
+  batch.SetOrigin((*document)->bytes);
+  shard.Commit(batch);
 }
 
 }  // namespace cloakroom

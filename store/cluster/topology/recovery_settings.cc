@@ -92,7 +92,7 @@ bool SurvivesRecovery(std::string_view name) {
   return name.starts_with(kUserSetting) || name.starts_with(kTableCheckSetting) ||
          name.starts_with(kSingleShardSetting) || name == kIdFloorSetting ||
          name == kFailoverTimeoutSetting || name == kPlacementSetting || name == "cluster-role" ||
-         name == "cluster-multi" || name == "cluster-events" || name == "cluster-uncertain" ||
+         name == "cluster-multi" || name == "cluster-events" || name == kUncertainSetting ||
          name == "notify-keyspace-events";
 }
 

@@ -38,6 +38,13 @@ void SetSupersededBy(Topology& next, ClusterId successor);
 [[nodiscard]] bool IsPromotionRejected(const Topology& topology, ClusterId promoted);
 void RejectPromotion(Topology& next, ClusterId promoted);
 
+/// "close" or "error". A new cluster has "close", and a topology without the setting means "error".
+inline constexpr char kUncertainSetting[] = "cluster-uncertain";
+
+/// Whether a backup that has no origin is taken for a cluster's, given the epoch of its last
+/// record. A cluster begins with epoch 2, which a standalone server reaches only by a promotion.
+[[nodiscard]] constexpr bool IsClusterEpoch(uint64_t epoch) { return epoch > FirstEpochOf(0); }
+
 /// Whether the setting `name` is copied along when a new cluster takes over a cluster's data.
 [[nodiscard]] bool SurvivesRecovery(std::string_view name);
 

@@ -24,6 +24,7 @@ class BusyTest(ClusterCase):
         nodes = self.form(3, "--cluster-secret-file", secret.name)
         self.primary = primary_of(nodes)
         self.other = next(node for node in nodes if node is not self.primary)
+        self.other.call("CLUSTER", "SET", "UNCERTAIN", "ERROR")  # shows which request was fatal
         self.client = self.other.connect()
         self.addCleanup(self.client.close)
 

@@ -31,6 +31,7 @@ class CablesTest(ClusterCase):
             self.addCleanup(self.end, node)
         self.join(self.nodes, "--protected-mode", "no", "--cluster-secret-file", secret)
         self.first = primary_of(self.nodes)
+        self.first.call("CLUSTER", "SET", "UNCERTAIN", "ERROR")  # the tests read the errors
         self.others = [node for node in self.nodes if node is not self.first]
 
     def assert_nobody_answers(self, client: Connection, *words: str) -> None:

@@ -106,7 +106,7 @@ class ClusterTest(ClusterCase):
             print(f"{writer.key}: {writer.answered} answers, longest wait "
                   f"{writer.longest_s * 1000:.0f} ms, {len(writer.errors)} errors")
             for error in writer.errors:
-                self.assertTrue(error.startswith(("UNCERTAIN", "CLUSTERDOWN")), error)
+                self.assertTrue(error.startswith("CLUSTERDOWN"), error)
 
     @slow
     def test_failover_never_brings_back_a_destroyed_session(self) -> None:

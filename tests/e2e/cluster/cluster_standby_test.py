@@ -159,9 +159,11 @@ class StandbyTest(StandbyCase):
     def test_rehearsal_leaves_the_first_region_serving(self) -> None:
         primary = self.node(None)
         standby = self.node(primary, *STANDBY, far=True)
+        primary.manage("set", "--uncertain", "error")
         tokens = self.log_in(primary, 10)
         self.await_copies([primary], [standby])
         promote(standby, "--rehearsal")
+        self.assertEqual(standby.uncertain(), "error")
         wait_for(lambda: warns(primary, "After a rehearsal"))
         self.assertTrue(self.is_ready(primary))
         self.assertEqual((self.live(primary, tokens), self.live(standby, tokens)), (10, 10))

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "redis_compat/command/cluster/cluster_health.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/resp/command_text.h"
 #include "tests/sim/cluster/resp_client.h"
 #include "tests/sim/cluster/world.h"
@@ -149,8 +150,10 @@ class BusyNodes {
       RespClient client(world_);
       client.GoTo(*entry);
       const auto replies = client.AskAll({{"HGETALL", "k"}, {"HGETALL", "{k}small"}});
-      if (!replies[0].Says("UNCERTAIN")) world_.Problem("the large read is sent to the successor");
-      if (!replies[1].ok()) world_.Problem("a small read gets '{}'", replies[1].text);
+      const bool closes = kCloseIfUncertain.IsOn(&world_.topology());
+      if (closes ? replies[0].kind != RespValue::Kind::kLost : !replies[0].Says("UNCERTAIN"))
+        world_.Problem("the large read is sent to the successor");
+      if (!closes && !replies[1].ok()) world_.Problem("a small read gets '{}'", replies[1].text);
     });
     for (const Host* const other : others_) world_.Spawn([this, other] { Read(*other); });
     if (scenario_ == Scenario::kEndless) {

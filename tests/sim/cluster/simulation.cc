@@ -283,6 +283,8 @@ void Bootstrap(World& world, size_t nodes) {
   RespClient client(world);
   client.GoTo(*world.Members().front());
   static_cast<void>(client.Insist({"CLUSTER", "CREATE"}));
+  // The checks excuse every closed connection, so they are stricter with the other setting.
+  if (world.Chance(60)) static_cast<void>(client.Insist({"CLUSTER", "SET", "UNCERTAIN", "ERROR"}));
   WriteFixtures(world, client);
 }
 
