@@ -72,6 +72,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory"
           remedy: "Raise maxmemory, add a shard, or shorten the sessions' lifetime or history. With standbys: Give each standby the memory of a primary, and add a standby before you add a shard"
+      - alert: CloakroomMemoryUnbounded
+        expr: cloakroom_warning{kind="memory_unbounded"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no memory limit, because its data is near the machine's memory"
+          remedy: "Add memory or a shard and restart, or set maxmemory"
       - alert: CloakroomKeysAlmostFull
         expr: cloakroom_memory_keys_bytes / cloakroom_memory_keys_limit_bytes > 0.8
         for: 1m

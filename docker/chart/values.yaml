@@ -13,9 +13,8 @@ witness:
   tolerations: []
   affinity: {}
 
-# Additional server options. docs/production.md recommends these two:
+# Additional server options. docs/production.md recommends:
 #   maxmemory-keys: 25%  # raise or omit it if sessions are in plain keys
-#   maxmemory-evict-anonymous: true  # omit it if a drop-in store has no `user` option
 config: {}
 
 # Cluster-wide settings, applied with CLUSTER SET.

@@ -12,7 +12,7 @@ namespace cloakroom {
 inline constexpr auto kWarningKinds = std::to_array<std::string_view>(
     {"tls_expiry",      "tls_address",       "tls_files",         "cluster_secret",
      "password",        "password_ignored",  "copyout",           "logins_refused",
-     "logins_limited",  "audit_log",         "persistence_space", "memory_history",
+     "logins_limited",  "audit_log",         "persistence_space", "memory_history", "memory_unbounded",
      "cluster_outside", "cluster_stranger",  "cluster_quorum",    "cluster_node",
      "cluster_primary", "cluster_copies",    "cluster_disk",      "cluster_detour",
      "cluster_votes",   "cluster_placement", "cluster_size",      "cluster_moves",

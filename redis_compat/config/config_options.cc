@@ -85,7 +85,7 @@ void Eviction(Settings& settings, const OptionValue& value) {
   settings.eviction.policy = static_cast<EvictionPolicy>(value.number);
 }
 void EvictsAnonymous(Settings& settings, const OptionValue& value) {
-  settings.eviction.evicts_anonymous = value.number != 0;
+  settings.eviction.anonymous = static_cast<AnonymousEviction>(value.number);
 }
 void EvictionSamples(Settings& settings, const OptionValue& value) {
   settings.eviction.samples = static_cast<uint32_t>(value.number);
@@ -277,7 +277,7 @@ constexpr Option kOptions[] = {
     {"maxmemory", "", kMemory, 0, "0", 0, kInt64Max, "", Number<&Settings::memory_bytes_max>},
     {"maxmemory-clients", "", kMemoryPercent, 0, "auto", 0, kInt64Max, "",
      ClientsMemory},
-    {"maxmemory-evict-anonymous", "", kBool, 0, "no", 0, 0, "", EvictsAnonymous},
+    {"maxmemory-evict-anonymous", "", kChoice, 0, "unused", 0, 0, "no yes unused", EvictsAnonymous},
     {"maxmemory-eviction-tenacity", "", kInteger, 0, "10", 0, 100, "", EvictionTenacity},
     {"maxmemory-keys", "", kMemoryPercent, 0, "0", 0, kInt64Max, "",
      Number<&Settings::key_memory_max>},

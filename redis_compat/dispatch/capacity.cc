@@ -46,6 +46,11 @@ struct Need {
   size_t credit = 0;                    // see Shard::Reserve
 };
 
+/// Refines `limit` for a write that may be a session's.
+MemoryLimit LimitFor(MemoryLimit limit, bool grows_sessions) {
+  return limit == MemoryLimit::kAll && grows_sessions ? MemoryLimit::kAllForSession : limit;
+}
+
 /// Frees memory within `limit`.
 ///   measure  returns the Need. After an eviction it is called again, with `true`
 Result<void> Reserve(Shard& shard, const CommandContext& ctx, MemoryLimit limit,
@@ -59,8 +64,12 @@ Result<void> Reserve(Shard& shard, const CommandContext& ctx, MemoryLimit limit,
   };
   for (int runs = 0; runs <= kRunsMax; ++runs) {
     TRY(need, measure(runs > 0));
-    const Shard::Reservation outcome = shard.Reserve(
-        limit, need.bytes, need.positions, limit == MemoryLimit::kAll ? need.credit : 0, reserved);
+    // MemoryRefusal admits a session's write above the limit, which must not use credit to stay
+    // there.
+    const bool has_credit = limit == MemoryLimit::kAll ||
+                            (limit == MemoryLimit::kAllForSession && !shard.budget().IsOver());
+    const Shard::Reservation outcome =
+        shard.Reserve(limit, need.bytes, need.positions, has_credit ? need.credit : 0, reserved);
     if (outcome == Shard::Reservation::kYes) return {};
     if (outcome == Shard::Reservation::kLater)
       return ctx.Suspend(await::Capacity{.memory_bytes = reserved, .limit = limit});
@@ -69,7 +78,7 @@ Result<void> Reserve(Shard& shard, const CommandContext& ctx, MemoryLimit limit,
     if (runs == kRunsMax && may_exceed()) TRY_VOID(measure(true));
   }
   if (may_exceed()) return {};
-  return tl::unexpected(limit == MemoryLimit::kAll ? Error{Code::kNoMemory, ""} : KeysAreFull());
+  return tl::unexpected(limit == MemoryLimit::kKeys ? KeysAreFull() : Error{Code::kNoMemory, ""});
 }
 
 Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard, MemoryLimit limit) {
@@ -82,6 +91,7 @@ Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard, MemoryLim
   // Far below the memory limit, a rough upper bound on the transaction's memory is good enough.
   if (!queue.AnyHas(kCopiesValues) && budget.Fits(ProbeQueue(ctx, nullptr).reach)) return {};
   QueueProbe probe;
+  limit = LimitFor(limit, GrowsSessions(queue));
   return Reserve(shard, ctx, limit, [&](bool /*has_evicted*/) -> Result<Need> {
     MemoryPlan plan(shard.keys());
     probe = ProbeQueue(ctx, &plan);
@@ -108,8 +118,12 @@ std::optional<Error> MemoryRefusal(Shard& shard, const ServerControl& server,
   const bool grows = (spec.flags & kDenyOom) != 0 || (runs_queue && queue.AnyHas(kDenyOom)) ||
                      (client.multi.is_open && (spec.flags & kEndsQueue) == 0 &&
                       queue.memory_bytes() >= kQueuedWhileFullBytesMax);
-  if (grows && shard.budget().IsOver() && !shard.FreeMemory()) return Error{Code::kNoMemory, ""};
-  return std::nullopt;
+  if (!grows || !shard.budget().IsOver() || shard.FreeMemory()) return std::nullopt;
+  // Unused sessions are evicted only once the write is known to need memory, and which it changes.
+  if (shard.evictor().MayEvictUnused() &&
+      (runs_queue ? GrowsSessions(queue) : GrowsSessions(spec, args)))
+    return std::nullopt;
+  return Error{Code::kNoMemory, ""};
 }
 
 bool MustKeepWaiting(Shard& shard, const ServerControl& server, const await::Capacity& awaited) {
@@ -132,13 +146,15 @@ Result<void> RunHandlerAgain(CommandContext& ctx, Args args, Reply& reply, size_
 
 namespace {
 
-Result<void> TakeHardCapacity(const CommandContext& ctx, Args args) {
+/// has_evicted  the command has freed as much memory as it adds
+Result<void> TakeHardCapacity(const CommandContext& ctx, Args args, bool has_evicted = false) {
   const CommandSpec& spec = *ctx.command.spec;
   if (!MayGrow(spec) || (ctx.client.multi.in_exec && !ctx.client.origin.is_script)) return {};
   BufferBudget& budget = ctx.executor.buffers();
   // With an explicit maxmemory, small writes are left to that limit, because eviction may make
   // room.
-  const bool is_bounded = ctx.shard.evictor().options().enabled && !ctx.client.origin.is_script;
+  const bool is_bounded =
+      has_evicted || (ctx.shard.evictor().options().enabled && !ctx.client.origin.is_script);
   if (!is_bounded && (spec.flags & kDenyOom) != 0 && budget.HardCapacity() == 0)
     return Fail(Code::kNoMemory, "");
   if (ctx.batch.reach() <= BufferBudget::kSmallBytes) return {};
@@ -153,15 +169,31 @@ Result<void> TakeHardCapacity(const CommandContext& ctx, Args args) {
   return budget.TakeScratch(bytes + bytes / 4);  // add a quarter for the allocator's rounding
 }
 
+/// Fragmentation can exhaust a small process limit before the data reaches its own. A session's
+/// write then evicts twice what it adds. Returns whether it has.
+bool EvictForHardLimit(Shard& shard, const CommandContext& ctx, Args args) {
+  if (ctx.client.multi.in_exec || ctx.client.origin.is_script ||
+      ctx.batch.reach() > BufferBudget::kSmallBytes || !shard.evictor().MayEvictUnused() ||
+      !GrowsSessions(*ctx.command.spec, args))
+    return false;
+  return shard.Displace(2 * MemoryFor(ctx.keys, ctx.batch), ctx.batch.positions());
+}
+
 }  // namespace
 
 // Flushed data is freed in the background, after any snapshot that still reads it.
-Result<void> CheckHardLimit(const CommandContext& ctx, Args args) {
+Result<void> CheckHardLimit(Shard& shard, CommandContext& ctx, Args args, Reply& reply,
+                            size_t start) {
   constexpr TimeMs kPollMs = 10;
   constexpr TimeMs kWaitMaxMs = 4000;
   if (TakeHardCapacity(ctx, args) || ctx.client.wait.has_effect()) return {};
   ctx.executor.buffers().Measure();
   Result<void> fits = TakeHardCapacity(ctx, args);
+  if (!fits && ctx.keys.Detached() == 0 && EvictForHardLimit(shard, ctx, args)) {
+    TRY_VOID(RunHandlerAgain(ctx, args, reply, start));
+    reply.Flush();
+    return TakeHardCapacity(ctx, args, /*has_evicted=*/true);
+  }
   if (fits || ctx.client.multi.in_exec || ctx.keys.Detached() == 0) return fits;
   auto& progress = ctx.client.wait.progress;
   if (std::holds_alternative<std::monostate>(progress))
@@ -188,7 +220,8 @@ Result<void> EnsureMemory(Shard& shard, CommandContext& ctx, Args args, Reply& r
     if (!budget.limited() || ctx.batch.empty() || fits()) continue;
     if (limit == MemoryLimit::kKeys && !GrowsKeys(*ctx.command.spec, args)) continue;
     shard.Measure();  // Fits deducts generous estimates
-    if (!fits()) TRY_VOID(Reserve(shard, ctx, limit, measure));
+    if (fits()) continue;
+    TRY_VOID(Reserve(shard, ctx, LimitFor(limit, GrowsSessions(*ctx.command.spec, args)), measure));
   }
   return {};
 }

@@ -31,7 +31,9 @@ inline constexpr size_t kBatchCopies = 3;
 
 /// Checks that the process can allocate what the commit of the batch needs. Unlike maxmemory, this
 /// counts fragmentation and temporary copies, and also stops a script that has already written.
-[[nodiscard]] Result<void> CheckHardLimit(const CommandContext& ctx, Args args);
+/// A session's write may evict for it, and rerun the handler as EnsureMemory does.
+[[nodiscard]] Result<void> CheckHardLimit(Shard& shard, CommandContext& ctx, Args args,
+                                          Reply& reply, size_t start);
 
 /// Frees memory for the batch, evicting if needed. Reruns the handler if an entry that it may have
 /// read was evicted. Not for commands inside EXEC, whose memory was reserved in advance.

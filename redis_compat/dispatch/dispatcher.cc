@@ -134,11 +134,8 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
   const Command* command = prepared.command;
   executor_.acks().Reset();
   std::optional<Error> refusal = gate().Refusal(client, args, command);
-  if (shard_.budgets().limited() && !refusal) [[unlikely]] {
-    if (shard_.evictor().evicts_entries()) {
-      shard_.evictor().ProtectNone();
-      shard_.evictor().Protect({&prepared.first_key.position, 1});
-    }
+  if (shard_.budgets().limited() && !refusal) {
+    shard_.evictor().ProtectOnly(prepared.first_key.position);
     (void)executor_.StartTiming();  // eviction time counts towards the command's duration
     if (shard_.budget().IsOver() || shard_.budgets().keys.IsOver())
       refusal = MemoryRefusal(shard_, server_, client, *command->spec, args);

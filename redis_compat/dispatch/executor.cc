@@ -195,9 +195,10 @@ struct Executor::CallState {
     done = EnsureReplyFits(ctx, call.args, reply, call.start);
     reply.Flush();
   }
-  if (buffers_.has_hard_limit() && !batch_.empty() && done) done = CheckHardLimit(ctx, call.args);
+  if (buffers_.has_hard_limit() && !batch_.empty() && done)
+    done = CheckHardLimit(shard_, ctx, call.args, reply, call.start);
   if (shard_.budgets().limited() && done && !call.client.multi.in_exec &&
-      MayGrow(*call.command.spec) && !ctx.needs_no_memory) [[unlikely]] {
+      MayGrow(*call.command.spec) && !ctx.needs_no_memory) {
     // Reserve log space first, so that nothing is evicted for a write that a full log would reject.
     if (!FitsLog(ctx.batches)) done = EnsureLogSpace(shard_, ctx, call.args);
     if (done) done = EnsureMemory(shard_, ctx, call.args, reply, call.start);

@@ -34,6 +34,19 @@ bool GrowsKeys(const MultiQueue& queue) {
   return grows;
 }
 
+bool GrowsSessions(const CommandSpec& spec, Args args) {
+  return (spec.flags & (kDenyOom | kMayGrow)) != 0 &&
+         (spec.group == "session" || WritesKeyOfStore(spec, args));
+}
+
+bool GrowsSessions(const MultiQueue& queue) {
+  bool grows = false;
+  queue.ForEach([&grows](const Command& command, Args args) {
+    grows = grows || GrowsSessions(*command.spec, args);
+  });
+  return grows;
+}
+
 Error KeysAreFull() {
   return {
       Code::kNoMemory,
@@ -46,7 +59,7 @@ bool FitsWorkerMargin(const ServerControl& server, const ClientState& client,
                       const MemoryBudgets& budgets, size_t bytes) {
   if (!server.users.IsQueueWorker(client.auth.user)) return false;
   const uint64_t limit = budgets.keys.limit();
-  const uint64_t all = budgets.all.limit();
+  const uint64_t all = budgets.all.planned_limit();
   return budgets.keys.Counted() + bytes <= limit + (all > limit ? (all - limit) / 5 * 2 : limit);
 }
 

@@ -18,6 +18,11 @@ namespace cloakroom {
 /// Whether it applies to any queued command. Linear in the size of the queue.
 [[nodiscard]] bool GrowsKeys(const MultiQueue& queue);
 
+/// Whether a command may add to a session, or to a session store's lock or marker.
+[[nodiscard]] bool GrowsSessions(const CommandSpec& spec, Args args);
+/// Whether any queued command may. Linear in the size of the queue.
+[[nodiscard]] bool GrowsSessions(const MultiQueue& queue);
+
 /// Whether the client may add `bytes` to the keys although their limit refuses that. Its account
 /// must have the rule queue-worker. The keys may then take 40% of the rest of maxmemory, or
 /// twice their limit without a larger maxmemory. `budgets` must be freshly measured.

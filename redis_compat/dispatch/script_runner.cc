@@ -149,7 +149,9 @@ std::optional<Error> ScriptRunner::Refusal(const ClientState& client, const Scri
   if (parts_.gate.guarded())
     if (std::optional<Error> refusal = parts_.gate.RoleRefusal(client, Args(kArgs), any))
       return refusal;
-  if (lacks_memory_ && !says.Has(Shebang::kAllowOom)) return Error{Code::kNoMemory, ""};
+  if (lacks_memory_ && !says.Has(Shebang::kAllowOom) &&
+      !(parts_.shard.evictor().MayEvictUnused() && NamesSessions(call.script.text)))
+    return Error{Code::kNoMemory, ""};
   if (call.reads_only)
     return Error{Code::kInvalid, "Can not execute a script with write flag using *_ro command."};
   return std::nullopt;
@@ -282,6 +284,14 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t args_bytes, con
     return Error{Code::kInvalid, "Write commands are not allowed from read-only scripts."};
   if (writes && kRecordCopies * args_bytes > free_bytes)  // the log record may hold all arguments
     return Error{Code::kOutOfRange, "the changes are larger than script-memory-max"};
+  // Only now is it known that the script writes a session. All other eviction has been done.
+  if (lacks_memory_ && parts_.shard.evictor().MayEvictUnused() &&
+      GrowsSessions(*command->spec, args)) {
+    if (const CommandSpec& spec = *command->spec; spec.token_key != nullptr)
+      parts_.shard.evictor().ProtectOnly(
+          spec.token_key(args[static_cast<size_t>(spec.keys.first)]).position());
+    lacks_memory_ = !parts_.shard.FreeMemory(MemoryLimit::kAllForSession);
+  }
   // Once a script has written, transient conditions such as low memory must not abort it.
   if (!writes_) {
     if (std::optional<Error> refusal = parts_.gate.Refusal(client_, args, command)) return refusal;

@@ -84,7 +84,8 @@ class ScriptRunner final : private ScriptHost {
   [[nodiscard]] Result<void> Kill();
 
   /// Evicts if memory is over a limit, and decides whether the next script, or all scripts of the
-  /// next transaction, may add data. Eviction is impossible while EXEC's record is open.
+  /// next transaction, may add data. Later, only a session's write evicts, and only unused
+  /// sessions.
   void FreeMemory();
   /// Called when EXEC opens its record. Its scripts share one limit for their changes.
   void BeginTransaction() { built_bytes_ = 0; }

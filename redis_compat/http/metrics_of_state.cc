@@ -82,7 +82,8 @@ void AddMemoryMetrics(const MetricsSource& source, MetricsText& text) {
   const MemoryMetrics memory = source.server.process.Memory();
   const uint64_t limit = source.dispatcher.shard().budget().limit();
   text.Gauge("memory_used_bytes", "Memory in use that counts towards maxmemory.", memory.used);
-  if (limit != 0) text.Gauge("memory_limit_bytes", "maxmemory. Absent if there is none.", limit);
+  if (limit != 0)
+    text.Gauge("memory_limit_bytes", "maxmemory, or the limit that applies without it.", limit);
   text.Gauge("memory_resident_bytes", "Resident memory of the process.", memory.resident);
   text.Gauge("memory_clients_bytes", "Memory of connections and their buffers.", memory.clients);
 

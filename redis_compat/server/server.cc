@@ -149,7 +149,7 @@ bool ServerImpl::RunIteration() {
     static_cast<void>(parts_.role.Step());  // replicate in parallel with the local log write
     return true;
   }
-  parts_.process.WatchBacklog();
+  parts_.process.WatchMemory();
   const uint32_t executed = std::exchange(executed_before_, 0) + parts_.iteration.executed();
   if (parts_.persistence != nullptr && parts_.persistence->loading()) {
     if (!parts_.stop.began() && startup_.LoadSlice()) more = true;

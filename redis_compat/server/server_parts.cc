@@ -69,7 +69,7 @@ ServerParts::ServerParts(const ServerEnv& its_env, ServerSetup&& setup, const Re
                stop, persistence, replication, cluster},
               {run_id, std::move(setup.executable), options.file(), setup.supervisor}, events.stop),
       warnings(env, {settings(), dispatcher, users.accounts(), users.required_password(), control,
-                     iteration.counters(), role.copy_out(), persistence, cluster}),
+                     iteration.counters(), role.copy_out(), process, persistence, cluster}),
       control{options, users, clients, saves, role, role.copy_out(), process, jobs, slow_log} {}
 
 void ServerParts::Connect() {

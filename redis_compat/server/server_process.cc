@@ -11,17 +11,21 @@
 #include "redis_compat/config/tls_settings.h"
 #include "store/base/format.h"
 #include "store/base/log.h"
+#include "store/keyspace/restore_mark.h"
 
 namespace cloakroom {
 namespace {
 
 double KiloBytes(uint64_t bytes) { return static_cast<double>(bytes) / 1024; }
 
+/// Where writes fail without maxmemory.
+size_t ThresholdOf(size_t heap_limit) { return heap_limit / 4 * 3; }
+
 /// Estimates the memory available to the tables, from `limit` or, if that is 0, from the machine's
 /// memory.
 size_t TableBytesMax(size_t limit, const Process& process) {
   constexpr size_t kOutsideBytes = 4 << 20;
-  if (limit == 0) limit = process.SystemMemoryBytes() / 4 * 3;
+  if (limit == 0) limit = ThresholdOf(process.SystemMemoryBytes());
   return limit - std::min(limit / 2, kOutsideBytes);
 }
 
@@ -50,7 +54,56 @@ ServerProcess::ServerProcess(const ServerEnv& env, const Parts& parts, Origin or
   parts_.dispatcher.executor().set_double_style(DoubleStyleOf(parts_.settings.redis_version));
 }
 
+bool ServerProcess::DefersMachineLimit() const {
+  return !has_started_ || parts_.settings.memory_bytes_max != 0 || shard_.loading() ||
+         HasRestoreMark(shard_.keys());
+}
+
+ServerProcess::MachineLimit ServerProcess::DecideMachineLimit() {
+  const size_t heap_limit = env_.process.ReadHeapLimit(/*within_machine=*/true);
+  if (heap_limit == env_.process.ReadHeapLimit(/*within_machine=*/false))
+    return MachineLimit::kApplies;
+  memory_meter_.Measure();
+  const size_t needed = shard_.budget().Needed();
+  if (needed < ThresholdOf(heap_limit) / 5 * 4) return MachineLimit::kApplies;
+  Log(LogLevel::kWarning,
+      "maxmemory is not set, and the data takes {} bytes. That is near or above the {} bytes that "
+      "are safe in this machine's memory, so the server does not limit its memory. Add memory, or "
+      "set maxmemory",
+      needed, ThresholdOf(heap_limit));
+  return MachineLimit::kWaived;
+}
+
+size_t ServerProcess::ReadHeapLimit() {
+  return env_.process.ReadHeapLimit(machine_limit_ == MachineLimit::kApplies);
+}
+
+void ServerProcess::WatchMemory() {
+  constexpr uint64_t kOutgrownPart = 16;
+  memory_meter_.WatchBacklog();
+  has_started_ = true;
+  // A replica takes all that its primary has. If that is too much, it must still accept writes
+  // after its promotion.
+  const MemoryBudget& budget = shard_.budget();
+  if ((shard_.following() || shard_.time_held()) && budget.limit() != budget.planned_limit() &&
+      budget.Needed() > budget.limit() + budget.limit() / kOutgrownPart)
+    machine_limit_ = MachineLimit::kUndecided;
+  if (DefersMachineLimit() != (machine_limit_ == MachineLimit::kUndecided)) ApplyMemoryOptions();
+}
+
+void ServerProcess::Warn(std::vector<ServerWarning>& warnings) const {
+  if (machine_limit_ == MachineLimit::kWaived)
+    warnings.push_back({"memory_unbounded",
+                        "Memory has no limit, because the data was near the machine's memory when "
+                        "it was loaded",
+                        "Add memory or a shard and restart, or set maxmemory"});
+}
+
 void ServerProcess::ApplyMemoryOptions() {
+  if (DefersMachineLimit())
+    machine_limit_ = MachineLimit::kUndecided;
+  else if (machine_limit_ == MachineLimit::kUndecided)
+    machine_limit_ = DecideMachineLimit();
   const Settings& now = parts_.settings;
   const bool changed =
       now.memory_bytes_max != 0 && (now.memory_bytes_max != shard_.budget().limit());
@@ -58,9 +111,11 @@ void ServerProcess::ApplyMemoryOptions() {
   Shard::MemoryOptions memory;
   memory.limit_bytes = now.memory_bytes_max;
   memory.eviction = now.eviction;
-  const size_t heap_limit_before = std::exchange(heap_limit_, env_.process.ReadHeapLimit());
+  const size_t own_limit = env_.process.ReadHeapLimit(/*within_machine=*/false);
+  const size_t heap_limit_before = std::exchange(heap_limit_, ReadHeapLimit());
   if (now.memory_bytes_max == 0 && heap_limit_ != 0) {
-    memory.limit_bytes = heap_limit_ / 4 * 3;
+    memory.limit_bytes = ThresholdOf(heap_limit_);
+    memory.is_planned = heap_limit_ == own_limit;
     memory.eviction.enabled = false;
     if (heap_limit_ != heap_limit_before)
       Log(LogLevel::kNotice,
@@ -68,9 +123,10 @@ void ServerProcess::ApplyMemoryOptions() {
           "bytes",
           memory.limit_bytes);
   }
-  memory.key_limit_bytes = now.key_memory_max >= 0 ? static_cast<uint64_t>(now.key_memory_max)
-                                                   : memory.limit_bytes / 100 *
-                                                         static_cast<uint64_t>(-now.key_memory_max);
+  const uint64_t planned_bytes = memory.is_planned ? memory.limit_bytes : 0;
+  memory.key_limit_bytes = now.key_memory_max >= 0
+                               ? static_cast<uint64_t>(now.key_memory_max)
+                               : planned_bytes / 100 * static_cast<uint64_t>(-now.key_memory_max);
   memory.access = {.counts_uses = policy == EvictionPolicy::kVolatileLfu ||
                                   policy == EvictionPolicy::kAllKeysLfu,
                    .log_factor = now.lfu_log_factor,
@@ -102,7 +158,7 @@ void ServerProcess::Sample(int64_t now_us) {
   rates_.iterations.Sample(loop.iterations, now_us);
   rates_.iteration_us.Sample(static_cast<uint64_t>(loop.iteration_sum_us), now_us);
   constexpr uint64_t kSamplesPerLimitCheck = 10;
-  if (++samples_ % kSamplesPerLimitCheck == 0 && env_.process.ReadHeapLimit() != heap_limit_)
+  if (++samples_ % kSamplesPerLimitCheck == 0 && ReadHeapLimit() != heap_limit_)
     ApplyMemoryOptions();
   parts_.dispatcher.executor().buffers().Measure();
   memory_meter_.Measure();

@@ -4,6 +4,7 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "redis_compat/acl/denial_log.h"
 #include "redis_compat/command/server_control.h"
@@ -57,7 +58,9 @@ class ServerProcess final : public ProcessControl {
   /// Samples the rates and the memory. Called ten times a second.
   void Sample(int64_t now_us);
   /// Call after each iteration's commands.
-  void WatchBacklog() { memory_meter_.WatchBacklog(); }
+  void WatchMemory();
+  /// Adds a warning if the data is too large for the machine's memory to be its limit.
+  void Warn(std::vector<ServerWarning>& warnings) const;
 
   // ProcessControl
   [[nodiscard]] Result<void> Shutdown(ShutdownSave save, bool force) override;
@@ -80,6 +83,16 @@ class ServerProcess final : public ProcessControl {
     RateMeter iteration_us;
   };
 
+  /// Whether the machine's memory is a process limit.
+  enum class MachineLimit : uint8_t {
+    kUndecided,  // maxmemory is set, or the data is incomplete
+    kApplies,
+    kWaived,  // the data was too large for it, so that a working site would have got OOM errors
+  };
+  [[nodiscard]] bool DefersMachineLimit() const;
+  [[nodiscard]] MachineLimit DecideMachineLimit();
+  [[nodiscard]] size_t ReadHeapLimit();
+
   ServerEnv env_;
   const Parts parts_;
   Shard& shard_;
@@ -88,6 +101,8 @@ class ServerProcess final : public ProcessControl {
   MemoryMeter memory_meter_;
   Rates rates_;
   size_t heap_limit_ = 0;  // see Process::ReadHeapLimit
+  MachineLimit machine_limit_ = MachineLimit::kUndecided;
+  bool has_started_ = false;  // the first iteration has run, so loading has begun if there is any
   uint64_t samples_ = 0;
   mutable ServerMetrics metrics_;  // filled in by metrics()
 };

@@ -12,6 +12,7 @@
 #include "redis_compat/connections/listening/server_tls.h"
 #include "redis_compat/modules/cluster/cluster_warnings.h"
 #include "redis_compat/server/namespace_warnings.h"
+#include "redis_compat/server/server_process.h"
 #include "store/base/format.h"
 #include "store/base/log.h"
 #include "store/base/text/matched_replies.h"
@@ -113,6 +114,7 @@ std::vector<ServerWarning> ServerWarnings::Shared() {
   WarnOfAuditLosses(warnings);
   WarnOfHistoryLosses(warnings);
   WarnOfNamespaces(warnings);
+  parts_.process.Warn(warnings);
   WarnOfDiskSpace(warnings);
   WarnOfPasswords(warnings);
   parts_.required_password.Warn(warnings);

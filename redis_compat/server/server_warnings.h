@@ -20,6 +20,7 @@ namespace cloakroom {
 
 class ClusterNode;
 class Persistence;
+class ServerProcess;
 
 /// Collects a server's warnings for INFO, metrics and CLUSTER STATUS, and shares them with the
 /// other nodes.
@@ -33,6 +34,7 @@ class ServerWarnings final : public WarningControl {
     ServerControl& server;
     const ConnectionCounters& connections;
     const CopyOutJobs& copy_out;
+    const ServerProcess& process;
     const Persistence* persistence;  // nullptr: there is none
     ClusterNode* cluster;            // nullptr on a standalone server
   };

@@ -30,7 +30,8 @@ class Process {
   [[nodiscard]] virtual size_t CgroupMemoryBytes() const = 0;
   /// Rereads the cgroup limit, RLIMIT_AS and RLIMIT_DATA. Returns the largest heap size that fits
   /// all of them, or 0 if unlimited.
-  [[nodiscard]] virtual size_t ReadHeapLimit() = 0;
+  ///   within_machine  whether the machine's memory is one more limit
+  [[nodiscard]] virtual size_t ReadHeapLimit(bool within_machine) = 0;
   /// How much more can safely be allocated under the limits from the last ReadHeapLimit.
   [[nodiscard]] virtual std::optional<size_t> FreeBytes() const = 0;
   /// Returns some long-unused memory to the kernel; the longer since the last call, the more. If

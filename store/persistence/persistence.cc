@@ -352,7 +352,7 @@ PersistenceStatus Persistence::status() const {
                            rules_.status(),
                            log_.status(),
                            disk_watch_.status(),
-                           space_.status(shard_.budget().limited() ? shard_.budget().limit() : 0)};
+                           space_.status(shard_.budget().planned_limit())};
   status.loading = loading();
   status.last_backup_ms = last_backup_.time_ms();
   return status;

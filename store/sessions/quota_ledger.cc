@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "store/base/check.h"
+#include "store/sessions/unused_sessions.h"
 #include "store/sessions/value/session_draft.h"
 
 namespace cloakroom {
@@ -36,6 +37,14 @@ SessionCounts SumLive(const auto& histograms, const Namespace* ns, TimeMs now) {
 
 }  // namespace
 
+QuotaLedger::QuotaLedger(SessionTable& sessions)
+    : sessions_(sessions), unused_(std::make_unique<UnusedSessions>(sessions)) {}
+QuotaLedger::~QuotaLedger() = default;
+
+size_t QuotaLedger::bytes() const {
+  return histogram_bytes_ + anonymous_order_->bytes() + unused_->bytes();
+}
+
 // Session counts
 
 bool QuotaLedger::CountsAsForeign(const SessionKey& key) const {
@@ -54,6 +63,7 @@ void QuotaLedger::Replace(const SessionView& session, const CountedSession& befo
   CHECK(ns.counts.Includes(before.counts()));
   ns.counts -= before.counts();
   ns.counts += after.counts();
+  if (before.unused || after.unused) unused_->Replace(session, before, after);
   while (deadlines_.size() <= ns.id) deadlines_.emplace_back(histogram_bytes_);
   Reschedule(ns.id, SessionKey::FromBytes(session.key), before, after);
 }
@@ -78,6 +88,7 @@ void QuotaLedger::UncountCovered(Namespace& ns, ManySessions& covered) {
 
 void QuotaLedger::UncountAll(Namespace& ns) {
   ns.counts = {};
+  unused_->UncountAll(ns.id);
   deadlines_[ns.id].Clear();
   covered_.erase(ns.id);
   if (counted_ != nullptr) counted_->foreign.erase(ns.id);
@@ -257,6 +268,7 @@ std::unique_ptr<AnonymousOrder> QuotaLedger::Flush() {
   deadlines_.clear();
   covered_.clear();
   counted_.reset();
+  unused_ = std::make_unique<UnusedSessions>(sessions_);
   return std::exchange(anonymous_order_, std::make_unique<AnonymousOrder>());
 }
 
@@ -265,6 +277,7 @@ void QuotaLedger::AddInconsistencies(std::vector<std::string>& wrong) const {
   std::map<uint32_t, SessionCounts> foreign;
   std::map<std::pair<uint32_t, TimeMs>, SessionCounts> by_deadline;
   size_t anonymous = 0;
+  uint64_t unused_bytes = 0;
   sessions_.ForEachEntry([&](const Entry& entry) {
     if (entry.type() != ValueType::kSession) return;
     const SessionView view = sessions_.View(entry);
@@ -275,6 +288,7 @@ void QuotaLedger::AddInconsistencies(std::vector<std::string>& wrong) const {
     const SessionCounts one =
         CountedSession{entry.deadline(), draft.CountedBytes(), view.anonymous()}.counts();
     sums[view.ns] += one;
+    if (view.unused()) unused_bytes += one.bytes;
     if (CountsAsForeign(SessionKey::FromBytes(view.key))) foreign[view.ns] += one;
     by_deadline[{view.ns, entry.deadline()}] += one;
   });
@@ -294,6 +308,8 @@ void QuotaLedger::AddInconsistencies(std::vector<std::string>& wrong) const {
     if (counted_ != nullptr && foreign[ns.id] != SumLive(counted_->foreign, &ns, 0))
       wrong.push_back(ns.name + ": the counts of other shards' slots");
   });
+  if (unused_->counted_bytes() != unused_bytes)
+    wrong.push_back(fmt::format("unused bytes {} ({})", unused_->counted_bytes(), unused_bytes));
   if (anonymous_order_->size() != anonymous)
     wrong.push_back(fmt::format("ordered visitors {} ({})", anonymous_order_->size(), anonymous));
 }

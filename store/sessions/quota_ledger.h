@@ -23,12 +23,15 @@
 
 namespace cloakroom {
 
+class UnusedSessions;
+
 /// Tracks what namespace quotas need: session counts, and the least recently used anonymous
 /// sessions. When the shard's slots change, it recounts the sessions in the affected slots.
 /// Recounts and searches for anonymous sessions are bounded by SessionTable::work.
 class QuotaLedger {
  public:
-  explicit QuotaLedger(SessionTable& sessions) : sessions_(sessions) {}
+  explicit QuotaLedger(SessionTable& sessions);
+  ~QuotaLedger();
 
   /// Whether any policy has a quota. O(namespaces).
   [[nodiscard]] bool any() const;
@@ -46,6 +49,8 @@ class QuotaLedger {
   void RecordCrowded(const Namespace& ns, TimeMs now) const;
   /// The namespace last passed to RecordCrowded, or nullptr if that was over a minute ago.
   [[nodiscard]] const Namespace* Crowded(TimeMs now) const;
+  /// The sessions that a full server evicts by default. They are local, so readers may search.
+  [[nodiscard]] UnusedSessions& unused() const { return *unused_; }
 
   // For the other parts of a SessionSpace.
 
@@ -70,8 +75,8 @@ class QuotaLedger {
   bool FindAnonymous(size_t& budget) const;
   /// See SessionSpace::RepackIndexes.
   void Repack() { anonymous_order_->Repack(); }
-  /// Approximate memory of the histograms and the LRU order. O(1).
-  [[nodiscard]] size_t bytes() const { return histogram_bytes_ + anonymous_order_->bytes(); }
+  /// Approximate memory of the histograms and the orders of anonymous sessions. O(1).
+  [[nodiscard]] size_t bytes() const;
   /// Resets the ledger, and returns the old LRU order for incremental freeing.
   [[nodiscard]] std::unique_ptr<AnonymousOrder> Flush();
 
@@ -102,6 +107,7 @@ class QuotaLedger {
   std::multimap<uint32_t, DeadlineCounts> covered_;
   // Local bookkeeping, which readers may modify.
   std::unique_ptr<AnonymousOrder> anonymous_order_ = std::make_unique<AnonymousOrder>();
+  std::unique_ptr<UnusedSessions> unused_;
   mutable std::optional<uint64_t> anonymous_cursor_;  // of FindAnonymous; nullopt: scan complete
   mutable std::unique_ptr<CountedSlots> counted_;     // nullptr: foreign sessions are not counted
   mutable SlotSet part_slots_;                        // the own slots at the last PartOf

@@ -11,6 +11,7 @@
 #include "store/op/session_op.h"
 #include "store/op/session_place_op.h"
 #include "store/sessions/ended_sessions.h"
+#include "store/sessions/unused_sessions.h"
 
 namespace cloakroom {
 namespace {
@@ -313,13 +314,21 @@ size_t SessionSpace::StoredAnonymous() const {
   return anonymous;
 }
 
-// Session byte counts ignore compression, so they only estimate a share of the table's memory.
 size_t SessionSpace::AnonymousBytes() const {
-  SessionCounts sum;
-  namespaces().ForEach([&sum](const Namespace& ns) { sum += ns.counts; });
-  if (sum.anonymous == 0) return 0;
+  uint64_t bytes = 0;
+  namespaces().ForEach([&bytes](const Namespace& ns) { bytes += ns.counts.anonymous_bytes; });
+  return MemoryOf(bytes);
+}
+
+size_t SessionSpace::UnusedBytes() const { return MemoryOf(quotas_.unused().counted_bytes()); }
+
+// Session byte counts ignore compression, so they only estimate a share of the table's memory.
+size_t SessionSpace::MemoryOf(uint64_t counted_bytes) const {
+  if (counted_bytes == 0) return 0;
+  uint64_t all = 0;
+  namespaces().ForEach([&all](const Namespace& ns) { all += ns.counts.bytes; });
   const size_t used = table().memory().InUse();
-  const double share = static_cast<double>(sum.anonymous_bytes) / static_cast<double>(sum.bytes);
+  const double share = static_cast<double>(counted_bytes) / static_cast<double>(all);
   return static_cast<size_t>(share * static_cast<double>(used - std::min(used, TombstoneBytes())));
 }
 

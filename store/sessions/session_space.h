@@ -78,6 +78,8 @@ class SessionSpace final : public SessionTable {
   [[nodiscard]] size_t StoredAnonymous() const;
   /// About how much memory they take. O(namespaces).
   [[nodiscard]] size_t AnonymousBytes() const;
+  /// The part of that for unused sessions. O(namespaces).
+  [[nodiscard]] size_t UnusedBytes() const;
   using VisitAnonymous = FunctionRef<void(const Entry&, TimeMs last_use)>;
   /// Visits about `count` random live anonymous sessions. Returns false if it finds too few.
   bool SampleAnonymous(TimeMs now, size_t count, RandomBits random, VisitAnonymous visit) const;
@@ -136,6 +138,8 @@ class SessionSpace final : public SessionTable {
       return sessions.table->captured() || users.index->captured() || sessions.history->captured();
     }
   };
+  /// About how much memory sessions take that are charged `counted_bytes`.
+  [[nodiscard]] size_t MemoryOf(uint64_t counted_bytes) const;
   /// Compacts the tables. Returns false if work remains.
   bool Compact(size_t budget);
   bool SweepFlushed(size_t& budget);

@@ -156,6 +156,13 @@ TimeMs SessionTable::LastUse(const Entry& entry, const SessionView& session, Tim
   return std::max(session.last_seen(), second * kSecond + kSecond - 1);
 }
 
+bool SessionTable::IsOutgoing(const SessionView& session, TimeMs now) const {
+  if (session.rotated_count() == 0) return false;
+  const SessionNonce nonce = Find(session.rotated_key(session.rotated_count() - 1), now).nonce;
+  return nonce.chosen() ? nonce.leaves()
+                        : nonce.slot() != SessionKey::FromBytes(session.key).slot();
+}
+
 size_t SessionTable::SavedBytes(const SessionKey& key) const {
   const Entry* const entry = table_->Find(key.ref());
   return entry == nullptr ? 0 : entry->plain_size() - entry->value_size();

@@ -126,7 +126,7 @@ class SessionTable {
     if (Covered(session)) return {};
     return {entry.deadline(),
             CountedBytes(session, entry, namespaces_.shapes(), *NamespaceOf(session).names),
-            session.anonymous()};
+            session.anonymous(), session.unused()};
   }
   [[nodiscard]] uint64_t BytesOf(const Entry& session) const {
     return Counted(session, View(session)).bytes;
@@ -146,6 +146,8 @@ class SessionTable {
   /// When a session was last used: the later of its last recorded use, and the end of the second
   /// that its entry's access clock shows.
   [[nodiscard]] static TimeMs LastUse(const Entry& entry, const SessionView& session, TimeMs now);
+  /// Whether a live session is parked for its move to another shard.
+  [[nodiscard]] bool IsOutgoing(const SessionView& session, TimeMs now) const;
   /// The additional memory that the session at `key` needs when decompressed.
   [[nodiscard]] size_t SavedBytes(const SessionKey& key) const;
 

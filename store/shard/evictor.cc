@@ -14,6 +14,7 @@
 #include "store/op/session_op.h"
 #include "store/sessions/event_observer.h"
 #include "store/sessions/session_space.h"
+#include "store/sessions/unused_sessions.h"
 
 namespace cloakroom {
 namespace {
@@ -35,9 +36,9 @@ void Evictor::set_options(const Options& options) {
   options_ = options;
   if (options.policy == EvictionPolicy::kSessionsAnonymousFirst) {
     options_.policy = EvictionPolicy::kNone;
-    options_.evicts_anonymous = true;
+    options_.anonymous = AnonymousEviction::kAll;
   }
-  if (!options.enabled) options_.evicts_anonymous = false;
+  if (!options.enabled && evicts_all_anonymous()) options_.anonymous = AnonymousEviction::kUnused;
   stuck_ = false;
 }
 
@@ -60,7 +61,7 @@ Evictor::Outcome Evictor::FreeMemory(MemoryLimit limit, size_t bytes, TimeMs now
   MemoryBudget& budget = budgets_.Of(limit);
   const size_t before = budget.Counted();
   // One eviction may take long if sessions must be searched.
-  const bool walks = options_.evicts_anonymous && limit == MemoryLimit::kAll;
+  const bool walks = evicts_all_anonymous() && limit != MemoryLimit::kKeys;
   const uint32_t clock_each = walks ? 1 : kClockEach;
   bool log_refuses = false;  // If the log rejects evictions, there may still be candidates left.
   Outcome outcome = Outcome::kAll;
@@ -88,28 +89,44 @@ Evictor::Outcome Evictor::FreeMemory(MemoryLimit limit, size_t bytes, TimeMs now
     budgets_.Measured(keys_.Use());
   }
   if (began_us >= 0) used_us_ += clock_.MonotonicUs() - began_us;
-  if (limit == MemoryLimit::kAll) stuck_ = outcome == Outcome::kNothing && !log_refuses;
+  if (limit != MemoryLimit::kKeys) stuck_ = outcome == Outcome::kNothing && !log_refuses;
   RecordExceeded(budget_.IsOver());
   return outcome;
 }
 
 bool Evictor::MayEvict(MemoryLimit limit) const {
   if (HasRestoreMark(keys_)) return false;
-  return EvictsKeys(limit) ||
-         (limit == MemoryLimit::kAll && (options_.evicts_anonymous || history_.HasRecords()));
+  return EvictsKeys(limit) || (limit == MemoryLimit::kAllForSession && MayEvictUnused()) ||
+         (limit != MemoryLimit::kKeys && (evicts_all_anonymous() || history_.HasRecords()));
+}
+
+// Far above the limit, ending all unused sessions would not help a write. Sessions never take twice
+// what they are charged.
+bool Evictor::MayEvictUnused() const {
+  return options_.anonymous == AnonymousEviction::kUnused &&
+         budget_.Excess() < 2 * keys_.sessions().quotas().unused().counted_bytes();
+}
+
+bool Evictor::Prepare(TimeMs now, size_t budget) {
+  constexpr uint64_t kNearPart = 16;
+  const bool is_near =
+      budget_.limited() && budget_.Needed() > budget_.limit() - budget_.limit() / kNearPart;
+  return !is_near || !MayEvictUnused() || keys_.sessions().quotas().unused().Search(now, budget);
 }
 
 bool Evictor::EvictOne(MemoryLimit limit, TimeMs now, Commit commit) {
-  if (limit == MemoryLimit::kAll && EvictHistoryOrSession(now, commit)) return true;
-  if (!EvictsKeys(limit)) return false;
+  if (limit != MemoryLimit::kKeys && EvictHistoryOrSession(now, commit)) return true;
   const bool is_random = options_.policy == EvictionPolicy::kAllKeysRandom ||
                          options_.policy == EvictionPolicy::kVolatileRandom;
-  return is_random ? EvictAny(limit, now, commit) : EvictBest(limit, now, commit);
+  if (EvictsKeys(limit) &&
+      (is_random ? EvictAny(limit, now, commit) : EvictBest(limit, now, commit)))
+    return true;
+  return limit == MemoryLimit::kAllForSession && MayEvictUnused() && EvictUnused(now, commit);
 }
 
 bool Evictor::EvictHistoryOrSession(TimeMs now, Commit commit) {
   if (history_.Evict(HistoryRank::kOrdinary, commit)) return true;
-  if (options_.evicts_anonymous && !SparesAnonymous() &&
+  if (evicts_all_anonymous() && !SparesAnonymous() &&
       (EvictCrowded(now, commit) || EvictSession(now, commit)))
     return true;
   return history_.Evict(HistoryRank::kRevocation, commit);
@@ -125,8 +142,11 @@ bool Evictor::SparesAnonymous() const {
              std::min<size_t>(budget_.limit() / kAnonymousPart, keys_.sessions().history().bytes());
 }
 
-size_t Evictor::EvictableSessionBytes() const {
-  return options_.evicts_anonymous ? keys_.sessions().AnonymousBytes() : 0;
+size_t Evictor::EvictableSessionBytes(MemoryLimit limit) const {
+  if (evicts_all_anonymous()) return keys_.sessions().AnonymousBytes();
+  const bool evicts_unused =
+      options_.anonymous == AnonymousEviction::kUnused && limit == MemoryLimit::kAllForSession;
+  return evicts_unused ? keys_.sessions().UnusedBytes() : 0;
 }
 
 bool Evictor::NeedsDeadline() const { return options_.policy <= EvictionPolicy::kVolatileTtl; }
@@ -282,6 +302,14 @@ bool Evictor::EvictSession(TimeMs now, Commit commit) {
   return true;  // All eviction candidates were stale, so the next call looks for new ones.
 }
 
+bool Evictor::EvictUnused(TimeMs now, Commit commit) {
+  const SessionSpace& sessions = keys_.sessions();
+  const auto [key, is_searching] = sessions.quotas().unused().FindOldest(
+      now, [this](const SessionKey& each) { return !IsProtected(each.position()); });
+  if (key) EndSession(*key, sessions.Find(*key, now).view, now, commit);
+  return key || is_searching;
+}
+
 // A namespace that hits its quota loses its anonymous sessions before any other namespace does.
 bool Evictor::EvictCrowded(TimeMs now, Commit commit) {
   const SessionSpace& sessions = keys_.sessions();
@@ -311,12 +339,12 @@ void Evictor::EndSession(const SessionKey& key, const SessionView& session, Time
 // Returns the tombstone lifetime for an evicted session. Tombstone memory is capped, so that a
 // flood of sessions cannot fill memory with them. The cap is higher for client-generated tokens,
 // which are more likely to be stored again. Tombstones cannot be evicted, so they are also limited
-// to the memory of the anonymous sessions, which logins can displace.
+// to the memory of the evictable sessions, which logins can displace.
 TimeMs Evictor::TombstoneMs(const SessionView& session) const {
   const SessionSpace& sessions = keys_.sessions();
   const bool foreign = (session.flags & SessionView::kByPut) != 0;
   const size_t bound =
-      std::min<size_t>(budget_.limit() / (foreign ? 8 : 16), sessions.AnonymousBytes());
+      std::min<size_t>(budget_.limit() / (foreign ? 8 : 16), EvictableSessionBytes());
   if (sessions.TombstoneBytes() >= bound) return 0;
   return sessions.PolicyOf(&sessions.NamespaceOf(session)).tombstone_ms;
 }

@@ -27,7 +27,14 @@ enum class EvictionPolicy : uint8_t {
   kAllKeysLfu,
   kAllKeysRandom,
   kNone,                    // no key
-  kSessionsAnonymousFirst,  // stands for kNone with Options::evicts_anonymous
+  kSessionsAnonymousFirst,  // stands for kNone with AnonymousEviction::kAll
+};
+
+/// Which anonymous sessions to evict. The order matches the values of maxmemory-evict-anonymous.
+enum class AnonymousEviction : uint8_t {
+  kNone,
+  kAll,     // least recently used first, before any key
+  kUnused,  // see SessionView::unused; oldest first, after keys, and only for a session's write
 };
 
 /// Evicts entries until memory is within its limit. Runs only on a primary. Each eviction is logged
@@ -39,10 +46,10 @@ class Evictor {
  public:
   struct Options {
     EvictionPolicy policy = EvictionPolicy::kNone;
-    uint32_t samples = 5;           // sampled from each database per eviction
-    uint32_t tenacity = 10;         // 0 to 100: time budget per iteration; 10 means 500 us
-    bool enabled = true;            // false: only history is evicted for MemoryLimit::kAll
-    bool evicts_anonymous = false;  // sessions, least recently used first, before any key
+    uint32_t samples = 5;    // sampled from each database per eviction
+    uint32_t tenacity = 10;  // 0 to 100: time budget per iteration; 10 means 500 us
+    bool enabled = true;     // false: maxmemory is not set, so only history and unused sessions go
+    AnonymousEviction anonymous = AnonymousEviction::kUnused;
   };
   using Commit = HistoryEvictor::Commit;
   /// Returns whether the log can accept another eviction. Eviction stops if not.
@@ -56,10 +63,15 @@ class Evictor {
     return options_.policy != EvictionPolicy::kNone &&
            (options_.enabled || limit == MemoryLimit::kKeys);
   }
-  /// Whether any key or session may be evicted.
+  /// Whether any key or session may be evicted for MemoryLimit::kAll.
   [[nodiscard]] bool evicts_entries() const {
-    return options_.policy != EvictionPolicy::kNone || options_.evicts_anonymous;
+    return options_.policy != EvictionPolicy::kNone || evicts_all_anonymous();
   }
+  /// Whether a session's write may still get memory by evicting unused sessions.
+  [[nodiscard]] bool MayEvictUnused() const;
+  /// Near the limit, searches for the oldest unused sessions, so that no write waits for that.
+  /// Does about `budget` units of work, and returns false if more remain.
+  bool Prepare(TimeMs now, size_t budget);
 
   /// Resets the time budget for a new event-loop iteration.
   void BeginIteration() { used_us_ = 0; }
@@ -74,6 +86,10 @@ class Evictor {
   /// keys. O(n log n) in all protected positions.
   void Protect(std::span<const Position> positions);
   void ProtectNone() { protected_.clear(); }
+  void ProtectOnly(const Position& position) {
+    protected_.clear();
+    protected_.push_back(position.hash);
+  }
   /// Evicts entries until `bytes` more fit within `limit`, or the time budget is used up.
   [[nodiscard]] Outcome FreeMemory(MemoryLimit limit, size_t bytes, TimeMs now, MayLog may_log,
                                    Commit commit);
@@ -83,8 +99,8 @@ class Evictor {
     const bool has_nothing = stuck_ || !(options_.enabled && evicts_entries());
     return budget_.limited() && budget_.IsOver() && has_nothing && !history_.HasRecords();
   }
-  /// About how much memory the anonymous sessions take, if they are evicted. O(namespaces).
-  [[nodiscard]] size_t EvictableSessionBytes() const;
+  /// About how much memory the sessions take that may be evicted for `limit`. O(namespaces).
+  [[nodiscard]] size_t EvictableSessionBytes(MemoryLimit limit = MemoryLimit::kAllForSession) const;
 
   [[nodiscard]] HistoryEvictor& history() { return history_; }
   [[nodiscard]] const HistoryEvictor& history() const { return history_; }
@@ -113,6 +129,9 @@ class Evictor {
   using Pool = std::vector<Candidate>;  // ascending by score
   static constexpr size_t kPoolMax = 16;
 
+  [[nodiscard]] bool evicts_all_anonymous() const {
+    return options_.anonymous == AnonymousEviction::kAll;
+  }
   [[nodiscard]] int64_t IterationUs() const;
   [[nodiscard]] bool MayEvict(MemoryLimit limit) const;
   [[nodiscard]] bool EvictOne(MemoryLimit limit, TimeMs now, Commit commit);
@@ -122,6 +141,7 @@ class Evictor {
   [[nodiscard]] bool EvictBest(MemoryLimit limit, TimeMs now, Commit commit);
   [[nodiscard]] bool EvictAny(MemoryLimit limit, TimeMs now, Commit commit);
   [[nodiscard]] bool EvictSession(TimeMs now, Commit commit);
+  [[nodiscard]] bool EvictUnused(TimeMs now, Commit commit);
   [[nodiscard]] bool EvictCrowded(TimeMs now, Commit commit);
   void EndSession(const SessionKey& key, const SessionView& session, TimeMs now, Commit commit);
   /// How long the token of an evicted session stays a tombstone.

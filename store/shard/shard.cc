@@ -179,7 +179,8 @@ bool Shard::Sweep(size_t budget) {
   const bool compressed = CompressIdle(budget);
   if (!budgets_.limited()) return freed && compressed;
   const bool keys_fit = EvictExcessKeys();
-  return EvictExcess(budget) && keys_fit && freed && compressed;
+  const bool is_prepared = loading_ || evictor_.Prepare(now(), budget);
+  return EvictExcess(budget) && keys_fit && is_prepared && freed && compressed;
 }
 
 /// Returns false if more keys must and can be evicted for their own limit.
@@ -361,7 +362,7 @@ bool Shard::HasReached(AckLevel level, uint64_t sequence) const {
 // Enforcing the memory limit
 
 void Shard::SetMemoryOptions(const MemoryOptions& options) {
-  budgets_.all.set_limit(options.limit_bytes);
+  budgets_.all.set_limit(options.limit_bytes, options.is_planned);
   budgets_.keys.set_limit(options.key_limit_bytes);
   evictor_.set_options(options.eviction);
   keys_.access_clock().set_options(options.access);
@@ -434,9 +435,10 @@ bool Shard::EvictHistoryLocally(size_t bytes_max) {
   const bool will_shrink = loading_ || keys_.compressor().hurries() || HasRestoreMark(keys_);
   const bool has_expired =
       HasExpired(keys_, log_.last_time()) && !keys_.sessions().IsFreeingRevoked();
-  const size_t revocation_bytes = following_ && keys_.compressor().hurries()
-                                      ? excess_max
-                                      : std::min(evictor_.EvictableSessionBytes(), excess_max);
+  const size_t revocation_bytes =
+      following_ && keys_.compressor().hurries()
+          ? excess_max
+          : std::min(evictor_.EvictableSessionBytes(MemoryLimit::kAll), excess_max);
   return evictor_.history().EvictLocally(
       {.excess_bytes = will_shrink ? excess_max : 0,
        .revocation_bytes = has_expired ? SIZE_MAX : revocation_bytes},
@@ -459,8 +461,8 @@ Shard::Reservation Shard::Reserve(MemoryLimit limit, size_t bytes,
   // Refuse a command that would not fit even in an empty shard, before it evicts everything.
   if (available + budget.outside() > budget.limit()) return Reservation::kNo;
   if (available >= kLargeWriteBytes && !evictor_.EvictsKeys(limit) &&
-      available + budget.Counted() >
-          budget.limit() + keys_.sessions().history().bytes() + evictor_.EvictableSessionBytes())
+      available + budget.Counted() > budget.limit() + keys_.sessions().history().bytes() +
+                                         evictor_.EvictableSessionBytes(limit))
     return Reservation::kNo;
   const uint64_t before = log_.last() + open_ops_.size();
   evictor_.Protect(positions);
@@ -471,6 +473,14 @@ Shard::Reservation Shard::Reserve(MemoryLimit limit, size_t bytes,
   // was evicted, it may now need less memory.
   if (log_.last() + open_ops_.size() != before) return Reservation::kAgain;
   return outcome == Evictor::Outcome::kNothing ? Reservation::kNo : Reservation::kYes;
+}
+
+bool Shard::Displace(size_t bytes, std::span<const Position> positions) {
+  const MemoryBudget& budget = Measure();
+  if (!budget.limited()) return false;
+  const size_t free = budget.limit() + budget.Excess() - budget.Counted();
+  evictor_.Protect(positions);
+  return RunEvictor(MemoryLimit::kAllForSession, free + bytes) != Evictor::Outcome::kNothing;
 }
 
 bool Shard::ContinueEvictingFor(MemoryLimit limit, size_t bytes) {

@@ -161,6 +161,7 @@ class Shard {
     AccessClock::Options access;
     CompressOptions compress;
     uint64_t key_limit_bytes = 0;  // 0: none
+    bool is_planned = true;        // see MemoryBudget::set_limit
   };
   void SetMemoryOptions(const MemoryOptions& options);
   /// Sets how much memory the process has allocated outside the tables.
@@ -196,6 +197,9 @@ class Shard {
   [[nodiscard]] Reservation Reserve(MemoryLimit limit, size_t bytes,
                                     std::span<const Position> positions, size_t credit,
                                     size_t& reserved);
+  /// Evicts `bytes` for a session's write, however much is free, sparing `positions`. Returns
+  /// false if there is not that much to evict.
+  [[nodiscard]] bool Displace(size_t bytes, std::span<const Position> positions);
   /// Continues evicting `bytes` for a command that got kLater. Returns true if the command must
   /// wait for another iteration.
   [[nodiscard]] bool ContinueEvictingFor(MemoryLimit limit, size_t bytes);

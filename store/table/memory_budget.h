@@ -16,8 +16,12 @@ struct MemoryUse {
   size_t keys = 0;              // the part of `used` for the numbered databases, without `freeing`
 };
 
-/// What a limit applies to: all memory (maxmemory), or that of keys (maxmemory-keys).
-enum class MemoryLimit : uint8_t { kAll, kKeys };
+/// The limit within which memory is needed.
+enum class MemoryLimit : uint8_t {
+  kAll,            // maxmemory
+  kAllForSession,  // the same for a session's write, which may also evict unused sessions
+  kKeys,           // maxmemory-keys
+};
 
 /// Tracks a shard's memory limit and the remaining headroom.
 ///
@@ -30,12 +34,16 @@ enum class MemoryLimit : uint8_t { kAll, kKeys };
 class MemoryBudget {
  public:
   /// 0: no limit. Call Measured before the next Fits.
-  void set_limit(uint64_t bytes) {
+  ///   is_planned  false if the limit only follows from the size of the machine
+  void set_limit(uint64_t bytes, bool is_planned = true) {
     limit_ = bytes;
+    is_planned_ = is_planned;
     headroom_ = 0;
   }
   [[nodiscard]] uint64_t limit() const { return limit_; }
   [[nodiscard]] bool limited() const { return limit_ != 0; }
+  /// The limit if somebody has chosen it, so that other sizes may follow from it. Otherwise 0.
+  [[nodiscard]] uint64_t planned_limit() const { return is_planned_ ? limit_ : 0; }
 
   /// Sets the memory allocated outside tables.
   void set_outside(size_t bytes) {
@@ -94,6 +102,7 @@ class MemoryBudget {
   static constexpr size_t kGrowthFixed = 64 << 10;
 
   uint64_t limit_ = 0;
+  bool is_planned_ = true;
   size_t outside_ = 0;
   size_t promised_ = 0;
   MemoryUse use_;
@@ -106,14 +115,14 @@ struct MemoryBudgets {
   MemoryBudget keys;
 
   [[nodiscard]] MemoryBudget& Of(MemoryLimit limit) {
-    return limit == MemoryLimit::kAll ? all : keys;
+    return limit == MemoryLimit::kKeys ? keys : all;
   }
   [[nodiscard]] bool limited() const { return (all.limit() | keys.limit()) != 0; }
   /// How far the writes that drain a queue may take keys above their limit: a quarter of the memory
   /// that this limit leaves. It is generous, because a queue that keeps its finished jobs grows
   /// while it drains. No value if the limit for keys reserves nothing.
   [[nodiscard]] std::optional<uint64_t> KeyMargin() const {
-    if (all.limit() <= keys.limit()) return std::nullopt;
+    if (all.planned_limit() <= keys.limit()) return std::nullopt;
     return (all.limit() - keys.limit()) / 4;
   }
   void Measured(const MemoryUse& use) {

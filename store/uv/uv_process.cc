@@ -85,15 +85,18 @@ std::string UvProcess::AllocatorReport() const {
 size_t UvProcess::SystemMemoryBytes() const { return uv_get_total_memory(); }
 size_t UvProcess::CgroupMemoryBytes() const { return CgroupMemoryLimit(""); }
 
-size_t UvProcess::ReadHeapLimit() {
-  cgroup_limit_ = CgroupMemoryBytes();
+size_t UvProcess::ReadHeapLimit(bool within_machine) {
+  resident_limit_ = CgroupMemoryBytes();
+  const size_t machine = within_machine ? SystemMemoryBytes() : 0;
+  if (machine != 0 && (resident_limit_ == 0 || machine < resident_limit_))
+    resident_limit_ = machine;
   address_limit_ = SoftRlimit(RLIMIT_AS);
   data_limit_ = SoftRlimit(RLIMIT_DATA);
   const auto heap = [](size_t limit, size_t overhead) {
     return limit == 0 ? SIZE_MAX : limit - std::min(overhead, limit / 4 * 3);
   };
   const size_t least =
-      std::min({heap(cgroup_limit_, kResidentOverhead), heap(address_limit_, kMappedOverhead),
+      std::min({heap(resident_limit_, kResidentOverhead), heap(address_limit_, kMappedOverhead),
                 heap(data_limit_, kMappedOverhead)});
   return least == SIZE_MAX ? 0 : least;
 }
@@ -106,9 +109,9 @@ std::optional<size_t> UvProcess::FreeBytes() const {
     const size_t free = limit - std::min(limit, used + kReserveMin + limit / 32);
     if (limit != 0) least = std::min(least.value_or(free), free);
   };
-  if (cgroup_limit_ == 0 && address_limit_ == 0 && data_limit_ == 0) return least;
+  if (resident_limit_ == 0 && address_limit_ == 0 && data_limit_ == 0) return least;
   const size_t heap = AllocatorFigures().resident;
-  heed(cgroup_limit_, heap);
+  heed(resident_limit_, heap);
   if (address_limit_ == 0 && data_limit_ == 0) return least;
   // In /proc/self/statm, the first field counts all pages and the sixth counts writable pages.
   std::array<size_t, 6> pages{};

@@ -15,7 +15,7 @@ class UvProcess final : public Process {
   [[nodiscard]] std::string AllocatorReport() const override;
   [[nodiscard]] size_t SystemMemoryBytes() const override;
   [[nodiscard]] size_t CgroupMemoryBytes() const override;
-  [[nodiscard]] size_t ReadHeapLimit() override;
+  [[nodiscard]] size_t ReadHeapLimit(bool within_machine) override;
   [[nodiscard]] std::optional<size_t> FreeBytes() const override;
   bool ReturnMemory() override;
   void PurgeMemory() override;
@@ -23,7 +23,7 @@ class UvProcess final : public Process {
 
  private:
   // 0: no limit
-  size_t cgroup_limit_ = 0;
+  size_t resident_limit_ = 0;  // the cgroup's or the machine's
   size_t address_limit_ = 0;
   size_t data_limit_ = 0;
   mutable bool is_refreshed_ = false;  // jemalloc's statistics are newer than the last ReturnMemory

@@ -160,9 +160,7 @@ class Render(unittest.TestCase):
                              advice)
 
     def test_install_notes_recommend_the_memory_options_that_are_unset(self) -> None:
-        for values, advice in (("config=null", ["keys", "evict-anonymous"]),
-                               ("config.maxmemory-policy=sessions-anonymous-first", ["keys"]),
-                               ("config.maxmemory-keys=0,config.maxmemory-evict-anonymous=no", [])):
+        for values, advice in (("config=null", ["keys"]), ("config.maxmemory-keys=0", [])):
             self.assertEqual(re.findall(r"set config.maxmemory-([a-z-]+)", self.notes(values)),
                              advice)
 

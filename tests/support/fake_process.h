@@ -17,9 +17,12 @@ class FakeProcess final : public Process {
     return {allocated_bytes, allocated_bytes + (1 << 19), 2 << 20};
   }
   [[nodiscard]] std::string AllocatorReport() const override { return "all is well"; }
-  [[nodiscard]] size_t SystemMemoryBytes() const override { return size_t{8} << 30; }
+  [[nodiscard]] size_t SystemMemoryBytes() const override { return machine_bytes; }
   [[nodiscard]] size_t CgroupMemoryBytes() const override { return cgroup_bytes; }
-  [[nodiscard]] size_t ReadHeapLimit() override { return cgroup_bytes; }
+  [[nodiscard]] size_t ReadHeapLimit(bool within_machine) override {
+    if (!within_machine) return cgroup_bytes;
+    return cgroup_bytes == 0 ? machine_bytes : std::min(cgroup_bytes, machine_bytes);
+  }
   [[nodiscard]] std::optional<size_t> FreeBytes() const override { return free_bytes; }
   [[nodiscard]] std::string AllocatorName() const override { return "none"; }
   bool ReturnMemory() override {
@@ -34,6 +37,7 @@ class FakeProcess final : public Process {
 
   size_t files_max = 1 << 20;
   size_t allocated_bytes = 1 << 20;
+  size_t machine_bytes = size_t{8} << 30;
   size_t cgroup_bytes = 0;
   std::optional<size_t> free_bytes;
   int purges = 0;

@@ -30,6 +30,7 @@ CAUSES = {
     "CloakroomSharesLogins": {'cloakroom_warning{kind="sessions_database"}': "0 1x20"},
     "CloakroomTimeoutsOverridden": {'cloakroom_warning{kind="sessions_timeouts"}': "0 1x20"},
     "CloakroomHistoryDropped": {'cloakroom_warning{kind="memory_history"}': "0x17 1 0x5"},
+    "CloakroomMemoryUnbounded": {'cloakroom_warning{kind="memory_unbounded"}': "0 1x20"},
     "CloakroomImageFailed": {"cloakroom_last_image_ok": "1x15 0x5"},
     "CloakroomBackupFailed": {"cloakroom_last_backup_ok": "1x15 0x5"},
     "CloakroomBackupTooOld": {"cloakroom_last_backup_time_seconds": "1 -93600x20"},

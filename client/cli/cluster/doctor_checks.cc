@@ -257,19 +257,20 @@ class NodeExam {
   }
 
   void CheckMemory() {
-    const int64_t limit = Number("maxmemory");
+    const int64_t limit = Number("maxmemory_effective");
     int64_t available = Number("total_system_memory");
     if (const int64_t cgroup = Number("cgroup_memory_limit"))
       available = std::min(available, cgroup);
     const int64_t ordinary = Number("used_memory_history_ordinary");
     const int64_t used = Number("used_memory") - ordinary;
-    if (limit == 0 || limit > available / 4 * 3)
-      Add("memory", limit == 0 ? "maxmemory is not set" : "maxmemory leaves too little headroom",
+    const bool is_almost_full = limit != 0 && used > limit / 10 * 9;
+    if (Number("maxmemory") > available / 4 * 3)
+      Add("memory", "maxmemory leaves too little headroom",
           "Set maxmemory to at most 75 % of the memory of the machine or container");
-    else if (used - Number("used_memory_evictable") > limit / 10 * 9)
+    else if (is_almost_full && used - Number("used_memory_evictable") > limit / 10 * 9)
       Add("memory", "Over 90 % of maxmemory is in use",
           "Raise maxmemory, add a shard, or shorten the sessions' lifetime or history");
-    else if (used > limit / 10 * 9)
+    else if (is_almost_full)
       Remark("memory", "Anonymous sessions fill the memory, and will be evicted for new sessions",
              "Unless this is a flood, raise maxmemory or shorten their lifetime");
     if (const int64_t history = Number("used_memory_history"))
@@ -280,13 +281,9 @@ class NodeExam {
               MegabytesText(history), MegabytesText(ordinary)),
           "It gives way to logins. To keep less, lower history or history-max with SESSION.POLICY");
     const std::string& policy = fields_["maxmemory_policy"];
-    if (policy == "sessions-anonymous-first") return;
-    if (policy != "noeviction")
+    if (policy != "noeviction" && policy != "sessions-anonymous-first")
       Add("memory", "A full node evicts keys, which may hold logins or jobs",
           "Set maxmemory-policy noeviction");
-    if (Number("maxmemory_evict_anonymous") == 0)
-      Remark("memory", "A flood of anonymous sessions can fill the node and stop logins",
-             "Set maxmemory-evict-anonymous yes, unless a drop-in store has no user option");
   }
 
   /// Checks that keys cannot crowd out sessions, and names the largest if they take much memory.

@@ -59,10 +59,11 @@ NodeDemand DemandOf(const Target::DataNode& node, const Growth& growth, bool whi
   };
   const Growth::Slot added = GrowthAt(node, growth);
   const int64_t keys = figure("used_memory_keys") + added.lasting_bytes;
-  // Ordinary history and evictable sessions give way to keys.
+  // Ordinary history gives way to keys. Sessions do so only with maxmemory-evict-anonymous yes.
+  const int64_t evictable =
+      figure("maxmemory_evict_anonymous") == 1 ? figure("used_memory_evictable") : 0;
   const int64_t all = figure("used_memory") - figure("mem_not_counted_for_evict") -
-                      figure("used_memory_history_ordinary") - figure("used_memory_evictable") +
-                      added.lasting_bytes;
+                      figure("used_memory_history_ordinary") - evictable + added.lasting_bytes;
   NodeDemand demand{{figure("maxmemory_keys"), keys},
                     {std::max(figure("maxmemory"), figure("maxmemory_effective")), all}};
   if (while_copying) {

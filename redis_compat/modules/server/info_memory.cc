@@ -103,7 +103,8 @@ void InfoMemory(CommandContext& ctx, const InfoFields& fields, InfoText& info) {
   info.Bytes("maxmemory", figures.limit);
   info.Bytes("maxmemory_effective", ctx.shard.budget().limit());
   info.Field("maxmemory_policy", ctx.server.options.Get("maxmemory-policy").value_or("noeviction"));
-  info.Field("maxmemory_evict_anonymous", ctx.shard.evictor().options().evicts_anonymous ? 1 : 0);
+  info.Field("maxmemory_evict_anonymous",
+             static_cast<int>(ctx.shard.evictor().options().anonymous));
   info.Bytes("maxmemory_keys", ctx.shard.budgets().keys.limit());
   info.Bytes("used_memory_keys", ctx.shard.budgets().keys.Used());
   Fragmentation(process, info);

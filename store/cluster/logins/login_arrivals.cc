@@ -72,7 +72,8 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
   std::optional<Error> no_space;
   if (!may_log)
     no_space = ShardDiskIsFull().value();
-  else if (shard_.budget().limited() && !shard_.FreeMemory())
+  else if (message->operation == LoginMessage::Operation::kArrive && shard_.budget().limited() &&
+           !shard_.FreeMemory(MemoryLimit::kAllForSession))
     no_space = Error{Code::kNoMemory, ""};
   auto answer = Do(*message, no_space);
   if (!answer) return false;

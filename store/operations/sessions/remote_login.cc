@@ -70,11 +70,7 @@ void EndVictims(const SessionSpace& space, const Namespace& ns, std::string_view
 }  // namespace
 
 bool IsOutgoing(const SessionSpace& space, const SessionSpace::Found& found, TimeMs now) {
-  if (found.entry == nullptr) return false;
-  const std::optional<SessionKey> last = LastRotated(found.view);
-  if (!last) return false;
-  const SessionNonce nonce = space.Find(*last, now).nonce;
-  return nonce.chosen() ? nonce.leaves() : nonce.slot() != found.key.slot();
+  return found.entry != nullptr && space.IsOutgoing(found.view, now);
 }
 
 OutgoingSession OutgoingOf(const SessionSpace& space, const SessionSpace::Found& found,

@@ -165,10 +165,11 @@ Result<PutSessionResult> PutSession(const SessionSpace& space, const PresentedTo
     ForgetUndeliveredRotation(space, found, now, batch);
   }
   const TimeMs deadline = DeadlineOfPut(op);
+  if (exists && found.view.unread()) RecordUseInMemory(found, now);
   if (exists)
     KeepUnread(found.view, op);
-  else if (!IsMigrationMarker(token.text))
-    LimitUnread(space.PolicyOf(ns), op);
+  else
+    LimitUnread(space.PolicyOf(ns), token.text, op);
   Add(batch, op);
   return PutSessionResult{true, op.version, deadline};
 }

@@ -27,7 +27,9 @@ TimeMs UntilSlide(const SessionView& session, TimeMs deadline, const SessionPoli
   // A session extension is deferred by at most 5% of the idle timeout.
   constexpr TimeMs kQuantumPartOfIdle = 20;
   const TimeMs quantum = std::min(policy.quantum_ms, session.idle_ms / kQuantumPartOfIdle);
-  return std::max(quantum, TimeMs{1}) - (SlidDeadline(session, now) - deadline);
+  const TimeMs until = std::max(quantum, TimeMs{1}) - (SlidDeadline(session, now) - deadline);
+  // The first use after a session's first minute spares it from eviction, so it is always logged.
+  return session.unused() ? std::min(until, session.first_minute_end() - now) : until;
 }
 
 SessionHandle HandleAfterEnd(SessionKey key, const SessionHandle& handle) {

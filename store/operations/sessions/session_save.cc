@@ -196,10 +196,11 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id
   if (policy.quota.any()) [[unlikely]]
     TRY_VOID(FitQuota(space, {ns, old, &evicted}, op, now, batch));
   op.user = user;
+  if (!begins && old->view.unread()) RecordUseInMemory({*old}, now);
   if (!begins)
     KeepUnread(old->view, op);
-  else if (old == nullptr && !IsMigrationMarker(id.text))
-    LimitUnread(policy, op);
+  else if (old == nullptr)
+    LimitUnread(policy, id.text, op);
 
   if (old != nullptr && begins) {
     ForgetUndeliveredRotation(space, *old, now, batch);

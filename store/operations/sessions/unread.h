@@ -42,6 +42,13 @@ inline void LimitUnread(const SessionPolicy& policy, SessionPutOp& op) {
     EndUnreadBy(op.created + policy.anon_unread_ms, op);
 }
 
+/// Like LimitUnread, for a session whose `id` the client has chosen. A migration marker is exempt.
+/// Its creation is also set back by a minute, so that it is never evicted as unused.
+inline void LimitUnread(const SessionPolicy& policy, std::string_view id, SessionPutOp& op) {
+  if (!IsMigrationMarker(id)) return LimitUnread(policy, op);
+  if (op.user.empty()) op.created = std::max<TimeMs>(op.created - kMinuteMs, 1);
+}
+
 /// Keeps the early deadline of `session`, if it has one, in an op that writes it.
 ///   session  a SessionView, or the SessionPlaceOp of a session from another shard
 template <typename Session, typename SessionOp>

@@ -50,7 +50,9 @@ struct CountedSession {
   TimeMs deadline = 0;
   uint64_t bytes = 0;
   bool anonymous = false;
+  bool unused = false;  // see SessionView::unused
 
+  [[nodiscard]] uint64_t unused_bytes() const { return unused ? bytes : 0; }
   [[nodiscard]] bool empty() const { return bytes == 0; }
   [[nodiscard]] SessionCounts counts() const {
     return {empty() ? 0U : 1U, anonymous ? 1U : 0U, bytes, anonymous ? bytes : 0};

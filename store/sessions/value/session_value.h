@@ -107,6 +107,14 @@ struct SessionView {
   [[nodiscard]] bool unread() const { return seen < created && anonymous(); }
   /// The last recorded use, as clients see it.
   [[nodiscard]] TimeMs last_seen() const { return unread() ? created : seen; }
+  /// When its first minute ends.
+  [[nodiscard]] TimeMs first_minute_end() const { return created + kMinuteMs; }
+  /// Whether it is anonymous and has no recorded use after its first minute, as a crawler's.
+  [[nodiscard]] bool unused() const { return UnusedAt(seen); }
+  /// Whether it is unused if its last use is at `time`.
+  [[nodiscard]] bool UnusedAt(TimeMs time) const {
+    return anonymous() && time < first_minute_end();
+  }
   [[nodiscard]] TimeMs abs() const { return abs_start + abs_ms; }
   /// The time of the last login, password check or logout.
   [[nodiscard]] TimeMs login_changed_at() const { return std::max(abs_start, auth_at); }
@@ -119,9 +127,10 @@ struct SessionView {
     if (deadline() <= now) shown.field_count = 0;
     return shown;
   }
-  /// Whether a use at `time` with this idle timeout leaves the value as it is.
+  /// Whether a use at `time` with this idle timeout leaves the value and unused() as they are.
   [[nodiscard]] bool SlidesInPlace(TimeMs time, TimeMs idle) const {
-    return idle == idle_ms && time >= seen && time + idle <= abs() && (flags & kSeen) == 0;
+    return idle == idle_ms && time >= seen && time + idle <= abs() && (flags & kSeen) == 0 &&
+           UnusedAt(time) == unused();
   }
   /// If false, no field is deleted.
   [[nodiscard]] bool may_have_deleted() const { return (flags & kVersions) != 0; }

@@ -64,11 +64,6 @@ class Doctor(TlsCase, ClusterCase):
         client = server.connect()
         self.addCleanup(client.close)
         self.assertNotIn("memory:", self.findings(server.port))
-        self.assertIn("stop logins", self.notes(server.port))
-        client.call("CONFIG", "SET", "maxmemory-policy", "sessions-anonymous-first")
-        self.assertNotIn("stop logins", self.notes(server.port))
-        client.call("CONFIG", "SET", "maxmemory-policy", "noeviction",
-                    "maxmemory-evict-anonymous", "yes")
         for _ in range(2000):
             client.call("SESSION.ANON", "shop", "FIELDS", 1, "cart", os.urandom(20_000))
         client.call("SESSION.CREATE", "shop", "ana")

@@ -17,6 +17,7 @@
 #include "store/cluster/failover/placement_warnings.h"
 #include "tests/sim/cluster/backups.h"
 #include "tests/sim/cluster/busy_nodes.h"
+#include "tests/sim/cluster/crawlers.h"
 #include "tests/sim/cluster/disk_faults.h"
 #include "tests/sim/cluster/large_cluster.h"
 #include "tests/sim/cluster/lost_nodes.h"
@@ -181,6 +182,13 @@ TEST(ClusterSimTest, LogoutsOfOneConnectionShareAnFsync) {
   const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
   for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(12)); ++seed)
     EXPECT_EQ(SimulatePipelinedLogouts(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
+}
+
+TEST(ClusterSimTest, CrawlersStopNoLogin) {
+  const std::optional<uint64_t> one = OneSeed();
+  const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(4)); ++seed)
+    EXPECT_EQ(SimulateCrawlers(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
 }
 
 TEST(ClusterSimTest, ARestoreIsCompleteDespiteFaultsAndReruns) {

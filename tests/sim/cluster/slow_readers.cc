@@ -33,7 +33,7 @@ void StallAndResume(World& world) {
 void WatchBuffers(World& world) {
   for (; world.is_open(); world.Sleep(1)) {
     for (Host* const host : world.Hosts(&Host::runs)) {
-      if (!host->shard().budget().limited())
+      if (host->shard().budget().limit() != kSlowMaxmemory)
         host->Configure("maxmemory", std::to_string(kSlowMaxmemory));
       if (const size_t bytes = host->server().iteration().client_memory().bytes();
           bytes > kSlowBudget)

@@ -46,7 +46,7 @@ class KeyLimitTest : public MemoryLimitTest {
 
 TEST_F(KeyLimitTest, ProducersStopAtTheLimitAndEvictNoSession) {
   AddAnonymous(100);
-  options.eviction.evicts_anonymous = true;
+  options.eviction.anonymous = AnonymousEviction::kAll;
   LimitKeys(1'000'000);
   int jobs = 0;
   while (jobs < 2000 && h.Run("LPUSH", "queue", job).starts_with(':')) ++jobs;
@@ -120,7 +120,7 @@ TEST_F(KeyLimitTest, ScriptsThatKeepAddingLeaveMemoryForSessions) {
 
 TEST_F(KeyLimitTest, PolicyEvictsKeysForTheirLimitAndNothingElse) {
   AddAnonymous(100);
-  options.eviction.evicts_anonymous = true;
+  options.eviction.anonymous = AnonymousEviction::kAll;
   LimitKeys(200'000, EvictionPolicy::kAllKeysLru);
   Fill(1000, 1000);
   EXPECT_LE(KeyBytes(), options.key_limit_bytes + 4096);
@@ -136,7 +136,7 @@ TEST_F(KeyLimitTest, AnonymousSessionsGoBeforeKeysUnderAnyPolicy) {
   Fill(1000, 1000);
   AddAnonymous(1000);
   Limit(0, EvictionPolicy::kAllKeysLru);
-  options.eviction.evicts_anonymous = true;
+  options.eviction.anonymous = AnonymousEviction::kAll;
   h.shard.SetMemoryOptions(options);
   const auto log_in = [this](int count) {
     for (int i = 0; i < count; ++i)
