@@ -160,8 +160,7 @@ def train_site() -> None:
             node.start(*options, "--cluster-join", f"127.0.0.1:{nodes[0].link_port}")
         wait_for(lambda: is_whole(nodes[0], 3))
         primary, replica = nodes[0], nodes[-1]
-        primary.call("SESSION.POLICY", "web", "SET", "history", "90d", "anon-unread", 3600,
-                     "quantum-ms", 1000)
+        primary.call("SESSION.POLICY", "web", "SET", "anon-unread", 3600, "quantum-ms", 1000)
         benchmark(primary.port, "-r 50000 -P 16 -n 100000", f"SESSION.CREATE web {NUMBER} {FIELDS}")
         replica.call("SAVE")
         train(primary.port, SESSION_LOAD, text_fields(3, 2000), share=0.5)

@@ -28,13 +28,9 @@ PAGES_A_SECOND = 1000
 PAGES_A_WRITE = 20
 VISITORS = 32_000  # with two pages each, they return after a little more than the quantum
 PAGES_A_LOGIN = 50
-IDLE_TIMEOUT_S = 1800  # the idle timeout of the default policy
+IDLE_TIMEOUT_S = 86400  # the idle timeout of the default policy
 QUANTUM_S = 60  # by default, reads extend a session only once in this interval
-HOUR_S = 3600
-PRODUCTION = ("--maxmemory", "1gb", "--audit-log", "audit.log")
-MEMORY_OPTIONS = ("--maxmemory-policy", "noeviction", "--maxmemory-evict-anonymous", "yes",
-                  "--maxmemory-keys", "25%")
-OLDER_MEMORY_OPTIONS = ("--maxmemory-policy", "sessions-anonymous-first")
+PRODUCTION = ("--maxmemory", "1gb", "--maxmemory-keys", "25%", "--audit-log", "audit.log")
 NO_TIMED_SNAPSHOTS = ("--appendonly", "yes", "--save", "")
 
 
@@ -70,12 +66,6 @@ def ask(client: Connection, commands: typing.Sequence[tuple]) -> list[typing.Any
     return replies
 
 
-def has_key_limit(build: Peer) -> bool:
-    """Whether the build has `maxmemory-keys`, and so all settings of the production guide."""
-    with build.start() as server:
-        return bool(server.call("CONFIG", "GET", "maxmemory-keys"))
-
-
 class Shop:
     """A web application and its store. Redis keeps each session in one string."""
 
@@ -85,14 +75,11 @@ class Shop:
         self.tokens: dict[int, bytes] = {}  # by user
         site: Cluster | SentinelSite
         if peer.is_cloakroom:
-            is_current = has_key_limit(peer)
-            memory = MEMORY_OPTIONS if is_current else OLDER_MEMORY_OPTIONS
             site = cluster = (ProductionCluster if is_production else Cluster)(
-                stack, peer, (*PRODUCTION, *memory))
+                stack, peer, PRODUCTION)
             running = [node.server for node in cluster.nodes if node.server]
             direct = cluster.nodes[cluster.primary()].connect()
-            direct.call("SESSION.POLICY", "shop", "SET", "history", "90d", "history-max", 100,
-                        "quantum-ms", quantum_ms, *(("anon-unread", HOUR_S) if is_current else ()))
+            direct.call("SESSION.POLICY", "shop", "SET", "quantum-ms", quantum_ms)
         else:
             site = (ProductionSentinelSite if is_production else SentinelSite)(
                 stack, peer.binary, *FAST, options=NO_TIMED_SNAPSHOTS)

@@ -20,7 +20,7 @@ func seconds(d time.Duration) int64 {
 
 // lifetime describes a session's cookie. Its JSON is the value of lifetimeField.
 type lifetime struct {
-	// MaxAge is the session's idle timeout in seconds, or 0 if the namespace's policy decides.
+	// MaxAge is the session's idle timeout in seconds, or 0 for the default of Node's package.
 	MaxAge int64 `json:"maxAge,omitempty"`
 	// SentAt tells when the cookie was last sent, in Unix milliseconds.
 	SentAt int64 `json:"sentAt"`
@@ -28,7 +28,7 @@ type lifetime struct {
 	isPersistent bool
 }
 
-// cookieSeconds returns the Max-Age of a persistent cookie.
+// cookieSeconds returns the session's idle timeout, which is the Max-Age of a persistent cookie.
 func (l lifetime) cookieSeconds() int64 {
 	if l.MaxAge == 0 {
 		return 14 * secondsPerDay
@@ -88,7 +88,7 @@ func pythonLifetime(fields Fields, defaultMaxAge int64) lifetime {
 
 // fitLifetime extends the absolute timeout of a new login if its cookie would outlast it.
 func (s *Session) fitLifetime(ctx context.Context, l lifetime) error {
-	neededMillis := (l.MaxAge - 1) * 1000 // A second's tolerance covers the time since the login.
+	neededMillis := (l.cookieSeconds() - 1) * 1000 // A second's tolerance covers the time since the login.
 	leftMillis, err := s.readBackLogin(ctx)
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func (s *Session) fitLifetime(ctx context.Context, l lifetime) error {
 		return nil
 	}
 
-	if _, err := s.writeChanges(ctx, "ABS", l.MaxAge); err != nil {
+	if _, err := s.writeChanges(ctx, "ABS", l.cookieSeconds()); err != nil {
 		return err
 	}
 	leftMillis, err = s.readBackLogin(ctx)

@@ -69,10 +69,7 @@ type login struct {
 // options returns the options META and IDLE, for a session that has had the previous meta.
 func (l *login) options(previous loginMeta) []any {
 	options := metaOption(append(previous.changesTo(loginMeta{label: l.label}), l.deviceMeta...))
-	if l.lifetime.MaxAge > 0 {
-		options = append(options, "IDLE", l.lifetime.MaxAge)
-	}
-	return options
+	return append(options, "IDLE", l.lifetime.cookieSeconds())
 }
 
 // purpose is part of the login's derived id.

@@ -108,9 +108,8 @@ export interface SessionsOptions extends WatchOptions, Omit<DeviceOptions, 'bind
   client: Client;
   namespace: string;
   /**
-   * The idle timeout of the session and its cookie, in seconds. If it is unset, the namespace's
-   * policy sets the session's timeout and the cookie lasts 14 days. With null, the policy applies
-   * too, and the cookie lasts until the browser closes.
+   * The idle timeout of the session and its cookie, in seconds. Default: 14 days. With null, the
+   * cookie lasts until the browser closes, and the namespace's policy sets the session's timeout.
    */
   maxAge?: number | null;
   /**

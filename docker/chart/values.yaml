@@ -31,7 +31,7 @@ accounts: {}
 #    passwordKeys: [password]  # default: the account's name. With two, both passwords work
 #    enabled: true  # false: delete the account
 policies: {}
-#  shop: {idle: 12h, max: 5}
+#  shop: {max: 5}
 
 image:
   repository: cloakroom

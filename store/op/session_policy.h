@@ -72,7 +72,11 @@ struct SessionPolicy {
 /// The policy of `default` in a new store, set by the first log record.
 [[nodiscard]] inline SessionPolicy NewDefaultPolicy() {
   SessionPolicy policy;
+  policy.idle_ms = kDayMs;
+  policy.anon_idle_ms = kDayMs;
+  policy.anon_abs_ms = policy.abs_ms;
   policy.max_bytes = 1024 * 1024;
+  policy.history_ms = 7 * kDayMs;
   return policy;
 }
 

@@ -9,6 +9,7 @@
 #include "store/base/coding.h"
 #include "store/base/put.h"
 #include "store/base/version.h"
+#include "store/op/initial_policy.h"
 #include "store/rdb/crc64.h"
 #include "store/rdb/rdb_encode.h"
 #include "store/rdb/rdb_format.h"
@@ -159,7 +160,7 @@ void DumpScan::OnNamespace(uint32_t id, std::string_view name, const SessionPoli
                            DatabaseBinding binding) {
   snapshot_->OnNamespace(id, name, policy, binding);
   namespaces_[id] = keys_.sessions().FindNamespace(name);
-  if (name != kDefaultNamespace || policy == nullptr || *policy != NewDefaultPolicy() ||
+  if (name != kDefaultNamespace || policy == nullptr || !IsInitialPolicy(*policy) ||
       IsDecided(binding))
     has_sessions_ = true;
 }

@@ -9,6 +9,7 @@
 #include "store/base/format.h"
 #include "store/base/inject_bug.h"
 #include "store/env/disk_path.h"
+#include "store/op/initial_policy.h"
 #include "store/replication/protocol/lineage.h"
 #include "store/snapshot/snapshot_files.h"
 #include "store/snapshot/snapshot_reader.h"
@@ -38,8 +39,7 @@ bool IsWorthKeeping(const Keyspace& keys, TimeMs now) {
     const Namespace& ns = *counted.ns;
     if (!ns.policy) return false;
     // The namespace `default` always has a policy, so only a modified one is worth saving.
-    return ns.name != kDefaultNamespace ||
-           (*ns.policy != SessionPolicy() && *ns.policy != NewDefaultPolicy());
+    return ns.name != kDefaultNamespace || !IsInitialPolicy(*ns.policy);
   });
 }
 

@@ -22,8 +22,8 @@ import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
 from contract import (  # noqa: E402
-    bearer, browsers, declarations, full_disk, history, impersonation, logins, pairs, passive,
-    phones, server_version, updates)
+    bearer, browsers, declarations, full_disk, history, impersonation, lifetimes, logins, pairs,
+    passive, phones, server_version, updates)
 from recorded import logins as recorded, recording  # noqa: E402
 from walks import suite  # noqa: E402
 
@@ -84,7 +84,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     for prefix, store in stores.items():
         for base in (pairs.Pairs, logins.Logins, browsers.Browsers, updates.Updates, phones.Phones,
                      impersonation.Impersonation, passive.Passive, history.History,
-                     full_disk.FullDisk):
+                     lifetimes.Lifetimes, full_disk.FullDisk):
             found[prefix + base.__name__] = base, ours | store
         if "package" in about:
             found[prefix + "ServerVersion"] = server_version.ServerVersion, ours | store

@@ -189,7 +189,7 @@ class Sharing:
         id = self.other.visit(id, ("login", "ana")).cookie
         *_, id, max_age = self.owner.visit(id, ("renew",))
         self.assertEqual(max_age, 14 * DAY)
-        self.assert_lasts(id, 1800)
+        self.assert_lasts(id, 14 * DAY)
 
     def test_second_service_extends_the_cookie_once(self) -> None:
         id = self.owner.visit(self.id, ("login", "ana", 60 * DAY)).cookie

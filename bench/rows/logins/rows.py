@@ -2,7 +2,6 @@
 
 import functools
 import random
-import re
 import statistics
 import typing
 
@@ -32,14 +31,10 @@ PAGES = {"login": "Login", "read": "Page that reads", "write": "Page that writes
 
 
 def start(peer: Peer) -> Running:
-    """Cloakroom gets the policy of the production guide, and compresses nothing yet."""
+    """Cloakroom has the default policy, and compresses nothing yet."""
     if not peer.is_cloakroom:
         return peer.start()
-    server = peer.start(*peers.NOTHING_KEPT, "--test-mode", "yes", "--pack-after", "0")
-    guide = (peers.ROOT / "docs" / "production.md").read_text("utf-8")
-    for command in re.findall(r"(?m)^SESSION\.POLICY shop SET .*", guide):
-        server.call(*command.split())
-    return server
+    return peer.start(*peers.NOTHING_KEPT, "--test-mode", "yes", "--pack-after", "0")
 
 
 def fill(server: Running, visits: list[recording.Visit], count: int) -> None:

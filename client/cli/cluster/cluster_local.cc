@@ -335,8 +335,8 @@ void PrintWhere(const LocalClusterOptions& options) {
   fmt::print("To restart nodes that have ended: kill -USR1 {}\n", getpid());
   const std::string tool = fmt::format("  {} -p {}", program_invocation_name, options.port);
   fmt::print("\nTry next, in another terminal:\n{}",
-             TableText({{tool + " SESSION.CREATE web ana", "# log a user in"},
-                        {tool + " sessions list web ana", "# her devices"},
+             TableText({{tool + " SESSION.CREATE trial ana", "# log a user in"},
+                        {tool + " sessions list trial ana", "# her devices"},
                         {tool + " cluster status", "# nodes and shards"},
                         {tool + " console", "# all in a browser"},
                         {tool, "# a prompt"}}));

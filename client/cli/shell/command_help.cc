@@ -87,7 +87,7 @@ const CommandHelp::Pages::value_type* CommandHelp::Find(
 std::string CommandHelp::Overview() const {
   std::set<std::string> groups;
   for (const auto& [name, page] : pages_) groups.insert('@' + page.group);
-  return "Type a command, such as SESSION.CREATE web ana. Quote words that contain spaces.\n\n" +
+  return "Type a command, such as SESSION.CREATE trial ana. Quote words that contain spaces.\n\n" +
          TableText({{"  help COMMAND", "its arguments, and what it does"},
                     {"  help @GROUP", "the commands of a group"},
                     {"  sessions list|ended|revoke NS USER", "the devices of a user, as a table"},

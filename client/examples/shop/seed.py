@@ -54,8 +54,7 @@ def main(nodes: list[str]) -> None:
         store.send("ACL", "SETUSER", name, "reset", "on", f">{os.environ[variable]}",
                    *rights.split())
     # Every visitor gets a session. The quota keeps bots from filling the store.
-    store.send("SESSION.POLICY", NAMESPACE, "SET", "history", "30d", "idle", "14d",
-               "max-memory", "64mb")
+    store.send("SESSION.POLICY", NAMESPACE, "SET", "idle", "14d", "max-memory", "64mb")
     password_hash = HASHER.hash(os.environ["SITE_PASSWORD"])
     ids = [add_person(store, name, password_hash) for name in NAMES]
     for i, user in enumerate(ids):

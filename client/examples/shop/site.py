@@ -51,8 +51,8 @@ def main() -> None:
     try:
         client = cloakroom.any_node(options.nodes, username=env("STORE_USER"),
                                     password=env("STORE_PASSWORD"), **tls)
-        # Record why sessions end, and let an eleventh login evict the user's oldest session.
-        client.execute_command("SESSION.POLICY", NAMESPACE, "SET", "history", "30d", "max", 10)
+        # Let an eleventh login evict the user's oldest session.
+        client.execute_command("SESSION.POLICY", NAMESPACE, "SET", "max", 10)
     except (redis.RedisError, ValueError) as error:
         sys.exit(f"The site cannot use Cloakroom at {' '.join(options.nodes)}: {error}\n"
                  "`./dev run` starts a server. If it has a password, set STORE_PASSWORD.")

@@ -62,11 +62,11 @@ test("login inherits neither the data nor the lifetime of another user", async (
   }
 });
 
-test('login without maxAge uses the policy\'s idle timeout', async (t) => {
+test('a login lasts as long as its cookie, or else follows the policy', async (t) => {
   const { ana } = await start(t);
-  const [usual, remembered] = [[undefined, 14 * DAY, 1800], [DAY, DAY, DAY]];
-  for (const [maxAge, cookieAge, idle] of
-    [usual, remembered, usual, remembered, [null, undefined, 1800]]) {
+  const [usual, short, unsaved] = [
+    [undefined, 14 * DAY, 14 * DAY], [600, 600, 600], [null, undefined, DAY]];
+  for (const [maxAge, cookieAge, idle] of [usual, short, usual, unsaved, short, unsaved, usual]) {
     await ana.login('ana', { maxAge });
     assert.deepEqual(await ana.commit(), { value: ana.id, maxAge: cookieAge });
     const [{ seen, deadline }] = await ana.devices();

@@ -17,7 +17,7 @@ MAX_AGE = "_cookie_max_age"  # The `max_age` passed to `login`.
 NEWEST, UNDO, LIFETIME = ".newest", "__proto__", ".lifetime"
 PRIVATE = frozenset({REPLACED, EXPIRES, MAX_AGE, VALID_UNTIL, NEWEST, UNDO, LIFETIME, ".text"})
 RENEWAL_FIELDS = "FIELDS", 2, REPLACED, NEWEST  # Makes SESSION.GET read what `is_superseded` needs.
-TWO_WEEKS = 14 * 86400  # The cookie's lifetime if the policy decides for the session.
+TWO_WEEKS = 14 * 86400  # The default lifetime of a cookie and its session.
 
 
 def digest(token: str) -> bytes:

@@ -12,7 +12,6 @@ import json
 import math
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
-from types import EllipsisType
 from typing import Any
 
 from . import _bearer, _clock
@@ -33,8 +32,6 @@ from ._updates import Rules, register_session
 from ._wire import Awaits, Client, Plan, T, call, is_asyncio
 
 __all__ = ["AsyncSession", "AsyncSessions", "Cookie", "Session", "Sessions"]
-
-MaxAge = int | None | EllipsisType
 
 _USER = "\0user"  # The key that passes the user to RequestSession. It is never stored.
 
@@ -99,14 +96,13 @@ class _Sessions:
     cloakroom: Cloakroom | AsyncCloakroom
     _calls: type[Cloakroom] | type[AsyncCloakroom]
 
-    def __init__(self, client: Client, namespace: str, *, max_age: MaxAge = ...,
+    def __init__(self, client: Client, namespace: str, *, max_age: int | None = TWO_WEEKS,
                  serializer: Any = json, user: FindUser | None = None,
                  secret: str | bytes | None = None, bearer: bool = False,
                  impersonator: str | None = None, label: Label | None = None) -> None:
         """
-        max_age     seconds that a cookie and its session last without use. By default the policy
-                    decides for the session, and the cookie lasts two weeks, or with None until
-                    the browser closes
+        max_age     seconds that a cookie and its session last without use. With None, the cookie
+                    ends with the browser, and the policy decides for the session
         serializer  has `dumps` and `loads` for each value
         user        the key of the data that names the user, or a function of the data. A change of
                     it is a login or a logout
@@ -122,9 +118,8 @@ class _Sessions:
             raise TypeError(f"secret must be a str or bytes, not a {type(secret).__name__}")
         self.cloakroom = self._calls(client, namespace)
         self._accepts_bearer = _bearer.checked(bearer)
-        self._idle = None if isinstance(max_age, EllipsisType) else max_age
-        _check_max_age(self._idle)
-        self._max_age = TWO_WEEKS if max_age is ... else self._idle
+        _check_max_age(max_age)
+        self._max_age = max_age
         loads_array = plain_json if serializer is json else None
         codec = Codec(serializer.dumps, serializer.loads, loads_array)
         self._store = _Store(namespace, _USER, codec, lambda: secret, (MAX_AGE, EXPIRES))
@@ -143,7 +138,7 @@ class _Sessions:
         return self._store.user_finder.user_of(data) if self._store.user_finder else ""
 
     def _lifetime(self, data: Data) -> int | None:
-        return data.get(MAX_AGE) or self._idle
+        return data.get(MAX_AGE) or self._max_age
 
 
 class _Session(DeviceCalls):

@@ -119,7 +119,7 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         with later(20):
             self.assertIsNone(self.session.commit())
 
-    def test_lifetime_comes_from_the_policy_without_max_age(self):
+    def test_lifetime_is_that_of_the_cookie_or_else_of_the_policy(self):
         self.policy("idle", 900, "abs", 7200)
         for options, cookie_age in (({}, 14 * 86400), ({"max_age": None}, None)):
             sessions = Sessions(self.client, self._testMethodName, **options)
@@ -131,7 +131,7 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
                 session.renew()
                 device, = session.devices()
                 self.assertEqual(round((device.deadline - device.seen).total_seconds()),
-                                 max_age or 900)
+                                 max_age or cookie_age or 900)
             for each in [sessions.open(session.id) for _ in range(2)]:
                 each.logout(keep_data=True)
             self.assertEqual(session.commit().max_age, cookie_age)

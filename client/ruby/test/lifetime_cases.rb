@@ -68,7 +68,7 @@ module LifetimeCases
   def test_expire_after_nil_restores_the_idle_timeout_of_the_policy
     log_in && choose(300) && choose(nil)
     refute_match(/expires/, @sent)
-    assert_in_delta 1800, @client.call("SESSION.TOUCH", @cookie) / 1000, 60
+    assert_in_delta 86_400, @client.call("SESSION.TOUCH", @cookie) / 1000, 60
   end
 
   def test_cookie_respects_the_expires_option

@@ -1,6 +1,7 @@
 """A cluster whose nodes get another build one by one. CLOAKROOM_OLD_BUILD names the folder with the
 last release's cloakroom-server. Without it there is nothing to compare, and the test is skipped."""
 
+import contextlib
 import os
 import pathlib
 import sys
@@ -10,6 +11,7 @@ import unittest.mock
 import servers
 from cluster.cluster_shards_test import Site
 from clusters import Node, ShardsCase, are_whole, is_level, is_whole, primary_of
+from holdings import named
 from on_disk import InFolder, wait_for
 from resp import ReplyError
 from sessions.databases_test import admitted, back_up_and_restore, log_in, warnings
@@ -137,6 +139,35 @@ class From070(UpgradeCase):
             self.promote(node, nodes)
             self.assertIsNotNone(node.insist("SESSION.GET", kept))
             self.assertIsNone(node.insist("SESSION.GET", ended))
+
+    def test_policy_stays_through_the_upgrade_and_in_a_new_shard(self) -> None:
+        def check() -> None:
+            for node in nodes:
+                policy = named(node.insist("SESSION.POLICY", "default"))
+                self.assertEqual([policy[name] for name in (b"idle", b"anon-idle", b"history")],
+                                 [1800, 600, 0])
+
+        last, others = self.upgrade_all_but_one()
+        nodes = [last, *others]
+        check()
+        nodes.append(self.join_one(last))
+        wait_for(lambda: is_level(last, 2))
+        check()
+        last.server.stop()
+        last.start()
+        wait_for(lambda: is_level(last, 2))
+        check()
+
+    def test_node_whose_only_data_is_the_old_default_policy_can_join(self) -> None:
+        member, = self.form(1)
+        node = Node()
+        self.addCleanup(self.end, node)
+        with servers.cloakroom(folder=node.folder, binary=f"{OLD_BUILD}/cloakroom-server") as old:
+            with contextlib.closing(old.connect()) as client:
+                client.call("SET", "key", "value")
+                client.call("DEL", "key")
+        self.add(member, [node])
+        wait_for(lambda: are_whole([member, node]))
 
     def test_old_namespace_stays_unbound_in_shards_that_never_had_it(self) -> None:
         with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):

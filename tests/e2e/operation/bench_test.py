@@ -458,7 +458,7 @@ class Orchestrator(unittest.TestCase):
                                   "rss-sessions", "full-sync", "tls-mutual", "collections-p16",
                                   "cluster-reads", "cluster-sockets", "shards-reads", "xadd-p16",
                                   "groups-p16", "groups-backlog", "rss-events", "rss-crawlers",
-                                  "large-values", "large-restart", "login-summary",
+                                  "large-values", "large-restart", "login-summary", "rss-history",
                                   "--runs", 1, "--scale", 0.001, "--out", report)
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertIn("compares with: Redis server", done.stderr)

@@ -158,6 +158,7 @@ class PipeTest(CliCase):
 
 class SessionsTest(CliCase):
     def test_cli_lists_and_revokes_sessions_and_shows_their_history(self):
+        self.call("SESSION.POLICY", "web", "SET", "history", 0)
         self.assertIn("SET history", self.cli("sessions", "ended", "web", "ana"))
         self.call("SESSION.POLICY", "web", "SET", "history", "1d", "idle", "5d")
         (token, handle), (_, other) = self.log_in(), self.log_in("\x1b[2J\nx")

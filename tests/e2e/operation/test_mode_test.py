@@ -67,7 +67,7 @@ class Commands(unittest.TestCase):
         self.assertEqual(blocked.read(), [b"jobs", b"one"])
 
     def test_advancing_the_clock_expires_sessions_keys_and_user_blocks(self):
-        self.call("SESSION.POLICY web SET history 1d")
+        self.call("SESSION.POLICY web SET idle 30min")
         used, idle = self.log_in(), self.log_in()
         self.call("SESSION.BLOCK web eve FOR 1800")
         self.call("SET key value EX 1800")

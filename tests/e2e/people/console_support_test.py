@@ -146,7 +146,7 @@ class Support(PagesCase):
         page = self.open(self.port)
         self.log_in("admin")
         page.click("Applications")
-        page.sees("Idle timeout 14 days in all sampled sessions. The policy’s default is 30 minutes"
+        page.sees("Idle timeout 14 days in all sampled sessions. The policy’s default is 1 day"
                   " Absolute timeout 30 days Sessions")
         self.check_looks("timeouts")
 

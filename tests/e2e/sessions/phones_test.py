@@ -113,7 +113,7 @@ class Page(InFolder):
 
     def test_phone_has_its_own_lifetimes(self) -> None:
         browser = self.client.call("SESSION.CREATE", "shop", USER)[1]
-        self.pass_an_hour()
+        self.client.call("TEST.ADVANCE", DAY_MS)
         self.assertIsNone(self.client.call("SESSION.GET", browser))
         tokens = self.first
         for _ in range(12):

@@ -46,7 +46,7 @@ class SupportCase(ToolCase):
         self.client = self.enterContext(contextlib.closing(self.server.connect()))
         self.call = self.client.call
         self.tool = [CLI, "-p", str(self.server.port)]
-        self.call("SESSION.POLICY", "web", "SET", "history", "7d")
+        self.call("SESSION.POLICY", "blog", "SET", "history", 0)
         manual = (servers.ROOT / "docs" / "console.md").read_text("utf-8")
         self.call("ACL", "SETUSER", "support", "on", ">pw",
                   *re.findall(r"SETUSER support on >\S+ (.*)", manual)[0].split())

@@ -5,6 +5,7 @@ import contextlib
 import hashlib
 import json
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -15,9 +16,10 @@ from collections.abc import Iterator
 from typing import Any
 
 import servers
-from clusters import Node, is_level
+from clusters import Node, ShardsCase, is_level
 from on_disk import info, wait_for
 from resp import Connection
+from slow import slow
 
 RELEASED = servers.ROOT / "tests" / "released"
 USERS = [f"user{number}" for number in range(7)]
@@ -130,6 +132,76 @@ class ReleasedTest(unittest.TestCase):
             if isinstance(stored, dict) and isinstance(found, dict):  # a later one may know more
                 found = {name: value for name, value in found.items() if name in stored}
             self.assertEqual(found, stored, words)
+
+
+class StoredPolicy(ShardsCase):
+    """A new node begins with today's default policy, which must not replace the stored one."""
+
+    OLD = {"idle": 1800, "anon-idle": 600, "anon-abs": 86400, "history": 0}
+    NEW = {"idle": 86400, "anon-idle": 86400, "anon-abs": 30 * 86400, "history": 7 * 86400}
+
+    def unpack(self, name: str) -> str:
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        with tarfile.open(RELEASED / "e37c607a" / name) as archive:
+            archive.extractall(folder)
+        return folder
+
+    def serve(self, *arguments: Any, folder: str | None = None) -> servers.Server:
+        server = self.enterContext(servers.cloakroom(*arguments, folder=folder))
+        with contextlib.closing(server.connect()) as client:
+            wait_for(lambda: info(client, "loading") == "0")
+        return server
+
+    def new_node(self) -> Node:
+        self.addCleanup(self.end, node := Node())
+        return node
+
+    def check(self, server: Node | servers.Server, expected: dict[str, int]) -> None:
+        """A cluster replies with an error if its shards disagree."""
+        with contextlib.closing(server.connect()) as client:
+            client.call("HELLO", 3)
+            policy = plain(client.call("SESSION.POLICY", "unused"))
+        self.assertEqual({name: policy[name] for name in expected}, expected)
+
+    def test_new_replica_and_restored_server_keep_it_until_the_changelogs_command(self) -> None:
+        self.check(self.serve(), self.NEW)
+        folder = self.unpack("data.tgz")
+        upgraded = self.serve(folder=folder)
+        client = self.enterContext(contextlib.closing(upgraded.connect()))
+        replica = self.serve("--replicaof", "127.0.0.1", upgraded.port)
+        with contextlib.closing(replica.connect()) as follower:
+            wait_for(lambda: b"master_link_status:up" in follower.call("INFO", "replication"))
+        client.call("BACKUP", "old.img")
+        restored = self.serve("--restore", f"{folder}/backups/old.img")
+        for server in upgraded, replica, restored:
+            self.check(server, self.OLD)
+        changelog = (servers.ROOT / "CHANGELOG.md").read_text("utf-8")
+        command, = re.findall(r"(?m)^ +cloakroom-cli (SESSION.POLICY default SET idle .*)",
+                              changelog)
+        client.call(*command.split())
+        self.check(upgraded, self.NEW)
+
+    @slow
+    def test_new_shard_keeps_it(self) -> None:
+        first = start_cluster(self.unpack("cluster.tgz"), self.enterContext(contextlib.ExitStack()))
+        self.add(first, added := [self.new_node(), self.new_node()])
+        wait_for(lambda: all(is_level(node, 3) for node in (first, *added)))
+        self.check(added[0], self.OLD)
+
+    @slow
+    def test_recovered_cluster_keeps_it(self) -> None:
+        node = self.new_node()
+        node.start("--recover-from", *map(str, pathlib.Path(self.unpack("cluster.tgz")).iterdir()))
+        wait_for(lambda: is_level(node, 1))
+        self.check(node, self.OLD)
+
+    @slow
+    def test_backup_that_is_restored_into_a_new_cluster_keeps_it(self) -> None:
+        node, _ = self.grow(2, 0)
+        self.check(node, self.NEW)
+        subprocess.run([*servers.EMULATOR, servers.BUILD / "cloakroom-cli", "-p", str(node.port),
+                        "backup", "restore", self.unpack("backup.tgz")], check=True)
+        self.check(node, self.OLD)
 
 
 def record(program: str, data: str, release: str, tokens: list[str]) -> None:

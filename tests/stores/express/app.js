@@ -107,7 +107,7 @@ connect().then((client) => {
     resave: false,
     saveUninitialized: false,
     rolling: Boolean(STORE_ROLLING),
-    cookie: { maxAge: 14 * 86400 * 1000 },
+    cookie: process.env.STORE_NO_LIFETIME ? {} : { maxAge: 14 * 86400 * 1000 },
   });
   app.use(sessions, passport.session());
   app.use(async (req, res, next) => {

@@ -15,9 +15,10 @@ env = os.environ.get
 client = {"asyncio": redis.asyncio, "blocking": redis}[env("STORE_CLIENT")].from_url(
     f"redis://127.0.0.1:{env('STORE_PORT')}", socket_timeout=int(env("STORE_TIMEOUT_MS")) / 1000)
 bearer = bool(env("STORE_BEARER"))
+lifetime = {} if env("STORE_NO_LIFETIME") else {"max_age": 14 * 86400}
 app = FastAPI()
 app.add_middleware(cloakroom.asgi.SessionMiddleware, client=client,
-                   namespace=env("STORE_NAMESPACE"), max_age=14 * 86400, secret="of the tests",
+                   namespace=env("STORE_NAMESPACE"), secret="of the tests", **lifetime,
                    bearer=bearer, bind_to_device=bearer and {"report_only": True},
                    passive=lambda scope: b"passive=1" in scope["query_string"].split(b"&"))
 app.add_middleware(cloakroom.asgi.CloakroomSocketMiddleware,

@@ -19,7 +19,9 @@ KEYS = "cart", "lang", "flash", "count", "role", "factor", "sudo"
 MODE = os.environ["STORE_MODE"]
 client = redis.from_url(f"redis://127.0.0.1:{os.environ['STORE_PORT']}", **CLIENT)
 app = Flask(__name__)
-app.config.update(SECRET_KEY="of the tests", PERMANENT_SESSION_LIFETIME=timedelta(days=14))
+app.config.update(SECRET_KEY="of the tests")
+if not os.environ.get("STORE_NO_LIFETIME"):
+    app.config.update(PERMANENT_SESSION_LIFETIME=timedelta(days=14))
 if MODE in ("plain", "usual"):
     from flask_session import Session
     app.config.update(SESSION_TYPE="redis", SESSION_REDIS=client, SESSION_PERMANENT=MODE == "plain")

@@ -11,7 +11,6 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 
 import sharing_test as shared  # noqa: E402
 from apps import HERE, NAMESPACE  # noqa: E402
-from cases import DAY  # noqa: E402
 
 services: dict[str, shared.Service] = {}
 
@@ -23,11 +22,6 @@ class WithGo(shared.Sharing):
     def setUp(self) -> None:
         self.owner, self.other = map(services.get, self.roles)
         super().setUp()
-
-    def assert_lasts(self, id: str, seconds: int) -> None:
-        """A login in Go always has a lifetime, where the others leave it to the policy."""
-        is_gos = self.roles[1] == "Go" and seconds == 1800
-        super().assert_lasts(id, 14 * DAY if is_gos else seconds)
 
 
 class AllThree(unittest.TestCase):

@@ -34,8 +34,10 @@ $client = array_shift($variant);
 foreach ($variant as $word) {
     $word === 'strict' ? ini_set('session.use_strict_mode', '1') : ini_set('session.serialize_handler', $word);
 }
-ini_set('session.cookie_lifetime', (string) (14 * 86400));
-ini_set('session.gc_maxlifetime', ini_get('session.cookie_lifetime'));
+if (!getenv('STORE_NO_LIFETIME')) {
+    ini_set('session.cookie_lifetime', (string) (14 * 86400));
+    ini_set('session.gc_maxlifetime', ini_get('session.cookie_lifetime'));
+}
 
 $store = null;
 if ($mode === 'plain' || $mode === 'usual') {

@@ -133,7 +133,8 @@ url = "redis://127.0.0.1:#{ENV.fetch("STORE_PORT")}/0"
 client_options = { url: url, timeout: Integer(ENV.fetch("STORE_TIMEOUT_MS")) / 1000.0 }
 client_options[:reconnect_attempts] = 0 if ENV["STORE_CLIENT"] == "no-retries"
 app = Rack::Builder.app do
-  cookie = { key: "sid", expire_after: 14 * 86_400 }
+  cookie = { key: "sid" }
+  cookie[:expire_after] = 14 * 86_400 unless ENV["STORE_NO_LIFETIME"]
   use Calls::ErrorPage
   case mode
   when "usual"

@@ -38,7 +38,8 @@ class Shop < Rails::Application
 
   mode = ENV.fetch("STORE_MODE")
   url = "redis://127.0.0.1:#{ENV.fetch("STORE_PORT")}/0"
-  cookie = { key: "sid", expire_after: 14 * 86_400 }
+  cookie = { key: "sid" }
+  cookie[:expire_after] = 14 * 86_400 unless ENV["STORE_NO_LIFETIME"]
   case mode
   when "usual" then config.session_store PoolStore, **cookie
   when "plain"

@@ -34,6 +34,7 @@ RENAMES = {
 }
 ADVICE = "the error for an unknown command names the version that is needed"
 FALLBACK = "it needs a fallback for a server before 0.7.0"
+LIFETIME = "the default lifetime is longer"
 NAME = "it tests a removed name"
 VERSIONS = "only a library that puts sessions at risk is checked for its version"
 WORKERS = "it needs a worker before 0.7.0, or code for one"
@@ -42,9 +43,11 @@ DIFFERENCES: dict[str, dict[str, str]] = {
     "node": {
         "errors hold no session id with ioredis 5": ADVICE,
         "errors hold no session id with node-redis 5": ADVICE,
+        "login without maxAge uses the policy's idle timeout": LIFETIME,
         "versions.test.js": VERSIONS,
     },
     "python": {
+        "core_test.CoreTest.test_lifetime_comes_from_the_policy_without_max_age": LIFETIME,
         "history_test.CoreTest.test_server_that_cannot_explain_is_asked_once": FALLBACK,
         "imports_test.Imports.test_library_that_cannot_work_is_named": VERSIONS,
         "imports_test.Imports.test_old_library_that_works_gets_one_warning": VERSIONS,
@@ -79,6 +82,8 @@ DIFFERENCES: dict[str, dict[str, str]] = {
             "version_0_2_0_refuses_a_converted_session_and_leaves_it_intact")},
     },
     "ruby": {
+        **{f"{suite}#test_expire_after_nil_restores_the_idle_timeout_of_the_policy": LIFETIME
+           for suite in ("RackTest", "RailsTest")},
         **{f"{suite}#test_unknown_session_command_asks_for_a_newer_server": ADVICE
            for suite in ("RackTest", "RailsTest")},
         **{f"{suite}#test_{name}": FALLBACK for suite in ("RackTest", "RailsTest") for name in (

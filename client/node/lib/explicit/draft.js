@@ -233,7 +233,7 @@ class Draft {
       || (left?.user === user && left.label) || '';
     // Restore the policy's idle timeout, or this login would inherit the previous login's timeout.
     let idle;
-    if (!maxAge && core.user === user && this.#lifetime?.maxAge) {
+    if (maxAge === null && core.user === user && this.#lifetime) {
       const policy = await core.sessions.inNamespace('POLICY');
       idle = record(policy).idle;
     }

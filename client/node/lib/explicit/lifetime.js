@@ -8,22 +8,22 @@ const { advancedNow } = require('../test-clock');
  *     Unix milliseconds.
  */
 
-// The cookie's lifetime if maxAge is unset. The policy then sets the session's lifetime.
+// The lifetime of the cookie and its session if maxAge is unset.
 const DEFAULT_COOKIE_AGE = 14 * 86400;
 // How much earlier than its session a cookie may expire. The server's idle timeout has the same
-// precision by default. The default cookie usually outlasts the policy's timeout by far.
+// precision by default. Beside the default lifetime, an hour matters little and saves writes.
 const EARLY_SHARE_MAX = 0.05;
 const EARLY_SECONDS_MAX = 60;
 const DEFAULT_COOKIE_EARLY_SECONDS = 3600;
-
-/** @param {import('../core/fields').Data} data @returns {number | undefined} */
-const maxAgeOf = (data) => data[LIFETIME]?.maxAge;
 
 /** @param {number | null} [maxAge] @returns {Lifetime | undefined} */
 const startingNow = (maxAge) => (maxAge === null ? undefined : { maxAge, sentAt: advancedNow() });
 
 /** @param {Lifetime} [lifetime] */
 const cookieAgeOf = (lifetime) => lifetime && (lifetime.maxAge ?? DEFAULT_COOKIE_AGE);
+
+/** @param {import('../core/fields').Data} data @returns {number | undefined} */
+const maxAgeOf = (data) => cookieAgeOf(data[LIFETIME]);
 
 /**
  * Returns a session's LIFETIME field, or else converts Python's fields.

@@ -12,12 +12,13 @@ from .._binding import DeviceCheck, device_options, unavailable
 from .._cookies import is_shared, made_private
 from .._devices import device_meta
 from .._errors import RefreshPending
+from .._format import TWO_WEEKS
 from .._history import Label
 from .._presented import PresentedTokens
 from .._socket_access import SocketAccess
 from .._store import FindUser
 from .._wire import Client
-from ..core import AsyncSessions, MaxAge
+from ..core import AsyncSessions
 from ._cookie import CookieFormat, Headers, cookies_of, decoded, encoded, form_of, header
 from ._device import answer_proof, contents, header_finder, respond, with_device_headers
 from ._session import LOGIN_KEY, Session
@@ -53,7 +54,7 @@ class SessionMiddleware:
     """
 
     def __init__(self, app: App, client: Client, namespace: str, *, session_cookie: str = "session",
-                 max_age: MaxAge = ..., path: str = "/", domain: str | None = None,
+                 max_age: int | None = TWO_WEEKS, path: str = "/", domain: str | None = None,
                  same_site: Literal["lax", "strict", "none"] = "lax",
                  https_only: bool | None = None, partitioned: bool = False, serializer: Any = json,
                  user: FindUser | None = None,

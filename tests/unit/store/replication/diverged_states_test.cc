@@ -166,5 +166,19 @@ TEST_F(DivergedStatesTest, AStateWithOnlyTheDefaultPolicyIsNotKept) {
   }
 }
 
+// An upgraded witness would refuse to start, and an upgraded empty node could not join.
+TEST_F(DivergedStatesTest, TheUnchangedPolicyOfAnEarlierReleaseIsNotKept) {
+  const auto is_kept = [this](const SessionPolicy& policy) {
+    WriteBatch batch;
+    Add(batch, SessionPolicyOp{kDefaultNamespace, policy});
+    node.shard->BeginIteration();
+    node.shard->Commit(batch);
+    return IsWorthKeeping(node.shard->keys(), node.shard->now());
+  };
+  EXPECT_FALSE(is_kept({.max_bytes = 1 << 20}));
+  EXPECT_FALSE(is_kept(NewDefaultPolicy()));
+  EXPECT_TRUE(is_kept({.max = 5, .max_bytes = 1 << 20}));
+}
+
 }  // namespace
 }  // namespace cloakroom
