@@ -357,8 +357,9 @@ int Main(std::vector<std::string> arguments) {
     return 0;
   }
   const MissingValues missing(arguments, [](std::string_view each) { return IsDataOption(each); });
-  Result<std::unique_ptr<Invocation>> read = Fail(Code::kInvalid, "an option has no value");
-  if (!missing.exposes_secret()) read = ReadCommandLine(std::move(arguments));
+  const Result<std::unique_ptr<Invocation>> read =
+      missing.exposes_secret() ? Fail(Code::kInvalid, "an option has no value")
+                               : ReadCommandLine(std::move(arguments));
   if (!read) {
     std::fprintf(stderr, "\n*** FATAL CONFIG FILE ERROR (Cloakroom %s) ***\n%s\n",
                  kCloakroomVersion.data(), missing.Explain(read.error().message).c_str());
