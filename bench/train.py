@@ -148,9 +148,7 @@ def train_cluster() -> None:
 def train_site() -> None:
     """Trains three nodes with the settings of docs/production.md, where each page wakes the primary
     and some extend their session. Then a node restarts from its snapshot and log."""
-    options = ("--maxmemory", "1gb", "--maxmemory-policy", "noeviction",
-               "--maxmemory-evict-anonymous", "yes", "--maxmemory-keys", "25%",
-               "--audit-log", "audit.log")
+    options = ("--maxmemory", "1gb", "--maxmemory-keys", "25%", "--audit-log", "audit.log")
     nodes = [Node() for _ in range(3)]
     try:
         nodes[0].start(*options)
@@ -160,7 +158,7 @@ def train_site() -> None:
             node.start(*options, "--cluster-join", f"127.0.0.1:{nodes[0].link_port}")
         wait_for(lambda: is_whole(nodes[0], 3))
         primary, replica = nodes[0], nodes[-1]
-        primary.call("SESSION.POLICY", "web", "SET", "anon-unread", 3600, "quantum-ms", 1000)
+        primary.call("SESSION.POLICY", "web", "SET", "quantum-ms", 1000)
         benchmark(primary.port, "-r 50000 -P 16 -n 100000", f"SESSION.CREATE web {NUMBER} {FIELDS}")
         replica.call("SAVE")
         train(primary.port, SESSION_LOAD, text_fields(3, 2000), share=0.5)

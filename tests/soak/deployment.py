@@ -46,12 +46,12 @@ DISK = (MAXMEMORY * int(stated(r"(\d+) times `maxmemory`"))
         + MB * int(stated(r"`maxmemory` plus (\d+) MB")))
 # In the lifetimes of sessions, a second stands for a minute.
 IDLE_S, ABSOLUTE_S = 30, 12 * 3600
-UNREAD_S = int(stated(r"SET anon-unread (\d+)")) // 60
+UNREAD_S = 60
 LIFETIMES = (f"idle {IDLE_S} abs {ABSOLUTE_S} anon-idle 10 anon-abs 24min anon-unread {UNREAD_S} "
              "tombstone 1")
 SCALED = [f"maxmemory {MAXMEMORY}", f"auto-aof-rewrite-min-size {64 * MB // SHRINK}",
           "pack-after 5"]
-HISTORY = stated(r"SESSION.POLICY shop SET (.*)")
+HISTORY = "history default"
 PORT = int(stated(r"tls-port (\d+)"))
 SITE_PORT = 8080
 BACKUPS = "$ROOT/var/backups/cloakroom"

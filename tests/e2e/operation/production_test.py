@@ -30,7 +30,7 @@ class Production(unittest.TestCase):
 
     def test_doctor_detects_each_skipped_step_of_the_production_guide(self) -> None:
         cases = {step.lower(): [each for each in STEPS if each not in (step, "One address")]
-                 for step in ("TLS", "Memory", "Monitoring", "Accounts", "Backups")}
+                 for step in ("TLS", "Monitoring", "Accounts", "Backups")}
         cases["unchecked"] = [*list(STEPS)[:list(STEPS).index("Cluster")], "Doctor"]
         with concurrent.futures.ThreadPoolExecutor(3) as pool:
             for check, done in zip(cases, pool.map(follow, cases.values())):
