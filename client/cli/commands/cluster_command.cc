@@ -204,9 +204,9 @@ Result<std::string> Recover(const Endpoint& endpoint) {
   const ClusterReport::Node* const self = report.Find(report.self);
   std::string unreachable;
   for (const ClusterReport::Node& node : report.nodes) {
-    // With several shards, the server itself refuses the recovery and explains the alternative.
-    if (report.shards.size() > 1) break;
-    if (self == nullptr || node.id == report.self || node.role == "witness") continue;
+    // With several shards or on a standby, the server itself refuses and explains the alternative.
+    if (self == nullptr || report.shards.size() > 1 || self->IsStandby()) break;
+    if (node.id == report.self || node.role == "witness") continue;
     const Result<ClusterReport> its_report = ReportOf(EndpointOf(node, endpoint));
     if (!its_report && IsWrongName(its_report.error()))
       return Fail(Code::kUnavailable, "{} may have newer data: {}", NameOf(node),

@@ -67,6 +67,7 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
     ctx.RecordRead(*session.compressed_entry);
   if (session.unread() && ctx.executor.gate().MayWrite())
     RecordFirstRead(space, opened->found, ctx.now, ctx.batch);
+  if (session.unused()) RecordUseInMemory(opened->found, ctx.now);
   const TimeMs idle_seconds = session.idle_ms / kSecondMs;
   const TimeLeft left = TimeLeftOf(ctx, *opened);
   const size_t head_size = 5 + (options.with_version ? 1 : 0) + (options.with_ttl ? 1 : 0);

@@ -35,7 +35,7 @@ class Doctor(TlsCase, ClusterCase):
         found = self.findings(self.enterContext(servers.cloakroom()).port)
         self.assertCountEqual(
             [line.split(":")[0] for line in found.splitlines()],
-            ["password", "tls", "memory", "monitoring", "cluster", "accounts", "backups", "audit"])
+            ["password", "tls", "monitoring", "cluster", "accounts", "backups", "audit"])
 
     def test_doctor_reports_each_unsafe_setting(self) -> None:
         server = self.enterContext(servers.cloakroom())

@@ -112,8 +112,9 @@ class Page(InFolder):
         self.refresh(self.first)
 
     def test_phone_has_its_own_lifetimes(self) -> None:
+        self.client.call("SESSION.POLICY", "shop", "SET", "idle", "30min")
         browser = self.client.call("SESSION.CREATE", "shop", USER)[1]
-        self.client.call("TEST.ADVANCE", DAY_MS)
+        self.pass_an_hour()
         self.assertIsNone(self.client.call("SESSION.GET", browser))
         tokens = self.first
         for _ in range(12):

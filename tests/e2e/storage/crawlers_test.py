@@ -74,7 +74,7 @@ class Flood(MachineCase):
                         - figure(client, "mem_not_counted_for_evict"), limit * 1.02)
         self.assertIsNone(client.call("SESSION.LOAD", "shop", crawler))
         for token in (login, *users):
-            self.assertIsNotNone(client.call("SESSION.GET", token))
+            self.assertIsNotNone(client.call("SESSION.GET", token), token)
 
     def test_logins_go_on_at_maxmemory(self) -> None:
         self.flood("--maxmemory", "16mb")

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "redis_compat/dispatch/dispatcher.h"
 #include "store/shard/shard.h"
 #include "tests/sim/cluster/resp_client.h"
 #include "tests/sim/cluster/world.h"
