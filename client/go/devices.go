@@ -104,6 +104,7 @@ func (s *Store) EndDevice(ctx context.Context, user, handle string) (bool, error
 }
 
 // EndOtherDevices logs out all of the user's devices but the request's own, and returns how many.
+// It returns [ErrNoLogin] if the request's stored session has values but no user.
 func (s *Store) EndOtherDevices(ctx context.Context, user string) (int, error) {
 	if ctx.Value(s) == nil {
 		return 0, errors.New("cloakroom: EndOtherDevices needs the context of a request")
@@ -117,13 +118,37 @@ func (s *Store) EndOtherDevices(ctx context.Context, user string) (int, error) {
 	if ownHandle == "" {
 		selected.scope = allDevices
 	}
-	return s.revoke(ctx, selected, "other devices logged out")
+	count, err := s.revoke(ctx, selected, "other devices logged out")
+	if err != nil || ownHandle != "" {
+		return count, err
+	}
+	return count, s.checkLoginIsKnown(ctx)
 }
 
 // EndAllDevices logs the user out everywhere, and returns the number of devices. It also refuses
 // the logins that other requests have begun. The calling request can still log the user in.
+//
+// A visitor's request may name a user, as for a password reset. If the user is "", or a drop-in store
+// has no UserKey, the call returns [ErrNoLogin] as [Store.EndOtherDevices] does.
 func (s *Store) EndAllDevices(ctx context.Context, user string) (int, error) {
-	return s.revoke(ctx, revocation{user: user, scope: allDevices}, "logged out everywhere")
+	count, err := s.revoke(ctx, revocation{user: user, scope: allDevices}, "logged out everywhere")
+	if err != nil || (user != "" && !s.knowsNoUsers) {
+		return count, err
+	}
+	return count, s.checkLoginIsKnown(ctx)
+}
+
+// checkLoginIsKnown returns ErrNoLogin if a revocation may have missed the request's own login, and
+// with it those of the other devices.
+func (s *Store) checkLoginIsKnown(ctx context.Context) error {
+	request := s.requestOf(ctx)
+	request.state().mu.Lock()
+	defer request.state().mu.Unlock()
+	mayHideLogin, err := request.mayHideLogin(ctx)
+	if err == nil && mayHideLogin {
+		return ErrNoLogin
+	}
+	return err
 }
 
 // revocation selects sessions of one user.

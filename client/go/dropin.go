@@ -65,6 +65,8 @@ func NewDropIn[K comparable](client redis.UniversalClient, o DropInOptions, libr
 		takeOver:  o.TakeOver,
 		oldPrefix: library.OldPrefix,
 		encode:    d.encodeUpdate,
+
+		knowsNoUsers: o.UserKey == "",
 	}
 	d.mustBeValid()
 	o.mustBeValid()

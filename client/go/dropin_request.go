@@ -221,6 +221,19 @@ func (r *dropInRequest[K]) handleOf(user string) string {
 	return ""
 }
 
+// mayHideLogin implements [activeRequest].
+func (r *dropInRequest[K]) mayHideLogin(ctx context.Context) (bool, error) {
+	if len(r.sessions) == 0 {
+		return false, nil
+	}
+	session := r.sessions[0]
+	if session.user != "" || len(session.fields.with(Fields{r.store.format.OwnKey: ""})) == 0 {
+		return false, nil
+	}
+	err := r.store.refresh(ctx, session)
+	return !session.endedByRequest && !session.endedElsewhere, err
+}
+
 // endSessions implements [activeRequest]. Like destroy, it prepares for a save under a new id.
 func (r *dropInRequest[K]) endSessions(ctx context.Context, covers func(*storedSession) bool, send func() error) error {
 	session := r.find(covers)

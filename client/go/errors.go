@@ -20,6 +20,8 @@ var (
 	ErrNoCookie     = errors.New("cloakroom: a new id needs a cookie, but the headers have been sent")
 	ErrRevoked      = errors.New("cloakroom: the user was logged out everywhere after the request began. " +
 		"If another service has reset the password, call BeginLogin after that")
+	ErrNoLogin = errors.New("cloakroom: this session has data but no user, so the store cannot log out its " +
+		"devices. If somebody is logged in, call Login, or set the drop-in store's option `user`, which is UserKey")
 )
 
 // publicErrors maps the server's error codes to the errors above.

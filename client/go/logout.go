@@ -113,6 +113,20 @@ func (s *Session) handleOf(user string) string {
 	return s.handle
 }
 
+// mayHideLogin implements [activeRequest].
+func (s *Session) mayHideLogin(ctx context.Context) (bool, error) {
+	if s.id == "" || s.user != "" {
+		return false, nil
+	}
+	found, err := s.manager.peek(ctx, s.id)
+	for name := range found.session.fields {
+		if !isPrivate(name) {
+			return found.status == idCurrent && found.session.user == "", err
+		}
+	}
+	return false, err
+}
+
 // endSessions implements [activeRequest]. Ending the request's own device is a logout.
 func (s *Session) endSessions(_ context.Context, covers func(*storedSession) bool, send func() error) error {
 	if err := send(); err != nil {

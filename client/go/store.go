@@ -23,6 +23,8 @@ type Store struct {
 	oldPrefix string // of the plain keys, unless TakeOver.Key is set
 	// encode returns the field for a value that UpdateAllDevices sets.
 	encode func(key string, value any) (string, error)
+	// knowsNoUsers is true for a drop-in store without UserKey, all of whose sessions are anonymous.
+	knowsNoUsers bool
 
 	explainDeniedAt atomic.Pointer[time.Time] // when the account was last refused SESSION.EXPLAIN
 }
@@ -90,6 +92,8 @@ type activeRequest interface {
 	state() *requestState
 	// handleOf returns the handle of the request's session if that is the user's, or else "".
 	handleOf(user string) string
+	// mayHideLogin reports whether the request's stored session still exists, with values but no user.
+	mayHideLogin(ctx context.Context) (bool, error)
 	// endSessions calls send, which ends the sessions for which covers is true. If the request's
 	// own session is among them, the request remembers that.
 	endSessions(ctx context.Context, covers func(*storedSession) bool, send func() error) error

@@ -11,7 +11,7 @@ export interface Client {
 export class CloakroomError extends Error {
   constructor(message: string, options?: { cause?: unknown });
   /**
-   * The error code, such as `SESSLIMIT`, `BLOCKED`, `REVOKED`, `NOSESSION`, `NOCOOKIE` or `TAKEN`.
+   * The error code, such as `SESSLIMIT`, `BLOCKED`, `REVOKED`, `NOSESSION`, `NOLOGIN` or `NOCOOKIE`.
    */
   code: string;
   /** The current version, for a `VERCONFLICT` error. */

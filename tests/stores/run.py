@@ -23,7 +23,7 @@ import servers  # noqa: E402
 import sockets  # noqa: E402
 from contract import (  # noqa: E402
     bearer, browsers, declarations, full_disk, history, impersonation, lifetimes, logins, pairs,
-    passive, phones, server_version, updates)
+    passive, phones, server_version, unknown_logins, updates)
 from recorded import logins as recorded, recording  # noqa: E402
 from walks import suite  # noqa: E402
 
@@ -88,6 +88,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
             found[prefix + base.__name__] = base, ours | store
         if "package" in about:
             found[prefix + "ServerVersion"] = server_version.ServerVersion, ours | store
+            found[prefix + "UnknownLogins"] = unknown_logins.UnknownLogins, ours | store
     if about.get("bearer"):
         for base in (bearer.Bearer, *[bearer.BearerBrowsers, bearer.BearerPairs] * matrix.IS_FULL):
             found[base.__name__] = base, ours | {"kind": "managed"}

@@ -7,6 +7,7 @@ namespace Cloakroom;
 use Cloakroom\Internal\Keys;
 use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Session;
+use Cloakroom\Internal\UnknownLogin;
 use Cloakroom\Internal\Update;
 use Cloakroom\Internal\Users;
 
@@ -53,7 +54,10 @@ trait Devices
         $reason ??= Users::OTHERS_ENDED;
         $session = $this->current();
         $user = $this->shownUser($session);
-        if ($user === '' || $user !== $session->user) {
+        if ($user === '') {
+            return $this->endNoDevices($session);
+        }
+        if ($user !== $session->user) {
             // An impersonated session is none of the customer's devices.
             return $this->revoke($user, handle: null, reason: $reason);
         }
@@ -142,13 +146,21 @@ trait Devices
     /** Empties the request's session data. */
     abstract private function clear(): void;
 
+    /** Answers a call that ends all or all other devices, if it has no user. */
+    private function endNoDevices(Session $session): int
+    {
+        $mayHideLogin = $session->isStored() && $session->user === '' && UnknownLogin::mayBeIn($session->record->fields)
+            && $session->site->current($session->id, '') !== null;
+        return $mayHideLogin ? throw UnknownLogin::error() : 0;
+    }
+
     /** Ends the user's session with this handle, or all of them. */
     private function revoke(string|int|null $user, ?string $handle, string $reason): int
     {
         $session = $this->current();
         $user = (string) ($user ?? $this->shownUser($session));
         if ($user === '') {
-            return 0;
+            return $handle === null ? $this->endNoDevices($session) : 0;
         }
         $this->beforeRevoking($user);
         $endsOwn = $user === $session->user;

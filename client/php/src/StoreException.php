@@ -12,7 +12,7 @@ final class StoreException extends \RuntimeException
 
     /**
      * The first word of the server's error, such as `SESSLIMIT` or `BLOCKED`. It is `NOCOOKIE` if a change needs a
-     * cookie that cannot be sent, and empty if the connection has failed.
+     * cookie that cannot be sent, `NOLOGIN` if a device call finds no user, and empty if the connection has failed.
      */
     public readonly string $reason;
 

@@ -4,8 +4,8 @@
 from . import asgi
 from ._calls import AsyncCloakroom, Cloakroom
 from ._checker import Reason
-from ._errors import (Blocked, CookieNotSendable, Error, Exists, NoCookie, NoSession, NoUser,
-                      Partial, Quota, RefreshPending, Revoked, SessionLimit, Taken, TooBig,
+from ._errors import (Blocked, CookieNotSendable, Error, Exists, NoCookie, NoLogin, NoSession,
+                      NoUser, Partial, Quota, RefreshPending, Revoked, SessionLimit, Taken, TooBig,
                       UserMismatch, VersionConflict)
 from ._nodes import any_node
 from ._replies import Address, Device, Ended, Friend, FriendCounts, FriendState, Page, Session, User
@@ -15,7 +15,7 @@ from .core import AsyncSessions, Sessions
 __all__ = [
     "Address", "AsyncCloakroom", "AsyncSessions", "AsyncWatch", "AsyncWatcher", "Blocked",
     "Cloakroom", "CookieNotSendable", "Device", "Ended", "Error", "Exists", "Friend",
-    "FriendCounts", "FriendState", "NoCookie", "NoSession", "NoUser", "Page", "Partial", "Quota",
-    "Reason", "RefreshPending", "Revoked", "Session", "SessionLimit", "Sessions", "Taken", "TooBig",
-    "User", "UserMismatch", "VersionConflict", "Watch", "Watcher", "any_node", "asgi",
+    "FriendCounts", "FriendState", "NoCookie", "NoLogin", "NoSession", "NoUser", "Page", "Partial",
+    "Quota", "Reason", "RefreshPending", "Revoked", "Session", "SessionLimit", "Sessions", "Taken",
+    "TooBig", "User", "UserMismatch", "VersionConflict", "Watch", "Watcher", "any_node", "asgi",
 ]

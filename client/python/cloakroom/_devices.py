@@ -12,7 +12,7 @@ from ._calls import AsyncCloakroom, Cloakroom, SessionPlans
 from ._checker import Audit
 from ._codec import Data
 from ._core import RequestSession
-from ._errors import NoSession
+from ._errors import NoLogin, NoSession
 from ._history import ALL_ENDED, OTHERS_ENDED, reason_or
 from ._replies import Device, Ended
 from ._updates import Update, register_session
@@ -33,6 +33,16 @@ def _sockets_user(core: RequestSession) -> Plan[str]:
     if is_logged_in and access.acting_as:
         raise NoSession("NOSESSION the socket's impersonation has ended")
     return access.user if is_logged_in else ""
+
+
+def _end_no_devices(core: RequestSession) -> Plan[int]:
+    """Answers a call that ends all or all other devices, if the request has no user."""
+    may_hide_login = yield from core.may_hide_login()
+    if may_hide_login:
+        raise NoLogin("NOLOGIN this session has data but no user, so the store cannot log out its "
+                      "devices. If somebody is logged in, set the option `user` (in Django, USER) "
+                      "to the session key with the id")
+    return 0
 
 
 class DeviceCalls:
@@ -167,7 +177,7 @@ class DeviceCalls:
         core = yield from self._with_login_stored()
         core.require_store()
         if not core.user:
-            return 0
+            return (yield from _end_no_devices(core))
         if core.acting_as:
             return (yield from self._end_all_of(core.acting_as, reason))
         return (yield from self._revoke(core.user, core.end_other_devices(reason)))
@@ -184,7 +194,7 @@ class DeviceCalls:
         if not user:
             user = yield from _sockets_user(core)
         if not user:
-            return 0
+            return (yield from _end_no_devices(core))
         yield from core.prepare_for_revocation()
         count = yield from self._end_all_of(user, reason)
         core.has_ended = True

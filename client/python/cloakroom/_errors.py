@@ -95,6 +95,10 @@ class Replaced(NoSession):
         return int(self._word(1)) / 1000
 
 
+class NoLogin(Error):
+    """A call must end the devices of the session's user, but the session has data and no user."""
+
+
 class WrongDevice(Error):
     """The session is bound to a device, and the request lacks a valid device cookie."""
 

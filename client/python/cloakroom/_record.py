@@ -10,7 +10,7 @@ from ._activity import ORDINARY
 from ._codec import INTEGER, Data, Fields
 from ._errors import NoSession, Replaced, VersionConflict
 from ._expiry import EXTRA_IDLE_S
-from ._format import RENEWAL_FIELDS, is_superseded
+from ._format import PRIVATE, RENEWAL_FIELDS, is_superseded
 from ._lifetimes import LONGEST_S, Lifetime, end_of, fit_lifetime, limits, timeout
 from ._previous import read_latest
 from ._replies import ACTING_AS, USER_LABEL, VALID_UNTIL, named, text
@@ -21,6 +21,8 @@ from ._wire import Arg, Plan, listed, paired
 
 _NOTHING = Snapshot({}, {}, "", 0)  # A read-only empty snapshot, shared by all new sessions.
 _NO_KEYS = frozenset[str]()
+# What the store, Django and Flask keep for any visitor.
+_HOUSEKEEPING = PRIVATE | {"_session_expiry", "_csrftoken", "_permanent", "_fresh", "csrf_token"}
 
 
 class Record:
@@ -133,6 +135,16 @@ class Record:
             with contextlib.suppress(Replaced):
                 found = yield from self._peek("NODATA")
                 self.handle = text(found.get("handle", b""))
+
+    def may_hide_login(self) -> Plan[bool]:
+        """Whether an anonymous session still exists, with data in which the store may have missed a
+        login."""
+        if not self.token or self.user or not self._saved.fields.keys() - _HOUSEKEEPING:
+            return False
+        try:
+            return bool((yield from self._peek("NODATA")))
+        except NoSession:
+            return False
 
     def increment(self, key: str, by: int) -> Plan[int]:
         """Increments an integer in the stored session, and returns the new value. Returns `by` if

@@ -20,6 +20,7 @@ const { checkForRenewal, dropExpiredUndo, renew } = require('./renewal');
 const { CookieSession, State, isRecent, notStored } = require('./state');
 const { idleOption } = require('./timeouts');
 const { showChanges } = require('./update-all');
+const { mayHideLogin, noLogin } = require('./users');
 
 /** @import { Arg } from '../link' */
 /** @import { Data } from './fields' */
@@ -402,9 +403,20 @@ class Session {
     return devices.map((device) => ({ ...device, current: device.handle === own }));
   }
 
+  /**
+   * Answers a call that ends all or all other devices, if the request has no user. Fails with
+   * NOLOGIN if the session may hold a login all the same, which the call would silently miss.
+   */
+  async endNoDevices() {
+    if (!this.id || this.user || !mayHideLogin(this.storedData())) return 0;
+    const { handle } = await this.sessions.peek(this.id, 'NODATA', 'NOTOUCH');
+    if (handle) throw noLogin();
+    return 0;
+  }
+
   /** @param {string} reason */
   async endOtherDevices(reason = Reason.OTHER_DEVICES) {
-    if (!this.user) return 0;
+    if (!this.user) return this.endNoDevices();
     if (this.actingAs) return this.sessions.endAll(this.actingAs, undefined, this.scope, reason);
     const handle = await this.handle();
     if (!handle) throw noSession();

@@ -1,6 +1,7 @@
 // Determines a session's user from its data.
 'use strict';
-const { text } = require('../link');
+const { CloakroomError, text } = require('../link');
+const { LIFETIME } = require('./fields');
 
 /** @import { Data } from './fields' */
 /** @import { Session } from './session' */
@@ -62,6 +63,17 @@ function hideFalseUser(session, userOf, user) {
   for (const key of keysOfOtherUser(session.data, userOf, user)) session.ignore(key);
 }
 
+/**
+ * Whether the data could hold a login that the store does not recognize. What the frameworks store
+ * for every visitor could not, nor could the empty object that Passport's logout leaves.
+ * @param {Data} data
+ */
+const mayHideLogin = (data) => Object.entries(data).some(([key, value]) => (
+  key !== 'cookie' && key !== LIFETIME && JSON.stringify(value) !== '{}'));
+
+const noLogin = () => new CloakroomError('NOLOGIN this session has data but no user, so the store '
+  + 'cannot log out its devices. If somebody is logged in, set the option `user` to find the id');
+
 /** @param {(data: Data) => unknown} find @param {Data} data */
 function userOrNobody(find, data) {
   try {
@@ -99,5 +111,6 @@ function keyChangingUser(userOf = () => '', user, keys, before, after) {
 }
 
 module.exports = {
-  callUser, hideFalseUser, keyChangingUser, keysOfOtherUser, passportId, userFinder,
+  callUser, hideFalseUser, keyChangingUser, keysOfOtherUser, mayHideLogin, noLogin, passportId,
+  userFinder,
 };

@@ -4,6 +4,7 @@
 const { ConcurrentChanges } = require('../core/concurrent-changes');
 const { NOBODY, shownUserOf } = require('../core/impersonator');
 const { replacementReason } = require('../core/reasons');
+const { mayHideLogin, noLogin } = require('../core/users');
 const { noSession } = require('../link');
 const { keyOf } = require('./records');
 
@@ -182,6 +183,21 @@ class RequestState {
     const result = await revoke();
     for (const read of own) read.isRevoked = await this.hasEnded(read);
     return result;
+  }
+
+  /**
+   * Fails with NOLOGIN if the request's stored session has data but no user. A revocation has then
+   * missed any login in it, and in the sessions of the other devices.
+   * @param {string} id @param {string} user whom the request's data name by now
+   */
+  async checkLoginIsKnown(id, user) {
+    const { records } = this;
+    const read = this.reads.get(id);
+    if (!read?.handle || read.user) return;
+    const isLoggingIn = user !== '' && user !== await records.userOf(read.fields);
+    if (isLoggingIn || !mayHideLogin(records.ownDataOf(await records.decode(read.fields)))) return;
+    const hasEnded = await this.hasEnded(read);
+    if (!hasEnded) throw noLogin();
   }
 
   /**

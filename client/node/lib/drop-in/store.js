@@ -306,16 +306,20 @@ class DropInStore extends Store {
     const reason = reasonIn(options) ?? Reason.OTHER_DEVICES;
     const { user, key, request } = await this.#identify(req);
     if (!idOf(req)) throw new TypeError('endOtherDevices needs a request with a session');
-    return request.revoke(user, () => (
+    const count = await request.revoke(user, () => (
       this.#records.sessions.endAll(user, key, request.scope, reason)));
+    await request.checkLoginIsKnown(idOf(req), user);
+    return count;
   }
 
   /** @type {api.DropInStore['endAllDevices']} */
   async endAllDevices(who, options) {
     const reason = reasonIn(options);
     const { user, request } = await this.#identify(who);
-    return request.revoke(user, () => (
+    const count = await request.revoke(user, () => (
       this.#records.sessions.endAll(user, undefined, request.scope, reason)));
+    if (typeof who === 'object') await request.checkLoginIsKnown(idOf(who), user);
+    return count;
   }
 
   /** @type {api.DropInStore['updateAllDevices']} */

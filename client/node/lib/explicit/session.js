@@ -273,8 +273,9 @@ class PublicSession {
   }
 
   /** @type {api.Session['endOtherDevices']} */
-  endOtherDevices(options) {
-    return this.#asUser(0, () => this.#core.endOtherDevices(reasonIn(options)));
+  async endOtherDevices(options) {
+    const count = await this.#asUser(null, () => this.#core.endOtherDevices(reasonIn(options)));
+    return count ?? this.#enqueue(() => this.#core.endNoDevices());
   }
 
   /** @type {api.Session['endAllDevices']} */
@@ -282,7 +283,7 @@ class PublicSession {
     return this.#write(async (draft, canSetCookie) => {
       const core = this.#core;
       if (this.user && draft.changesUser) await draft.save(canSetCookie);
-      if (!core.user) return 0;
+      if (!core.user) return core.endNoDevices();
       const reason = reasonIn(options);
       const count = await core.sessions.endAll(core.shownUser, undefined, core.scope, reason);
       if (core.actingAs) return count;

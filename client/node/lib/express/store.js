@@ -399,6 +399,7 @@ class CloakroomStore extends expressSession.Store {
   /** @type {api.CloakroomStore['endAllDevices']} */
   async endAllDevices(who, options) {
     const { user, core } = await this.#identify(who);
+    if (core && !user) return core.endNoDevices();
     const scope = this.#findState(who)?.scope;
     const count = await this.#sessions.endAll(user, undefined, scope, reasonIn(options));
     if (user && core?.user === user) {

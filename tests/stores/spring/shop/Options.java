@@ -73,8 +73,11 @@ class Options {
     }
 
     @GetMapping("/end-others")
-    Object endOthers(Principal user, String reason) {
-      return Map.of("ended", sessions.getObject().endOtherDevices(user.getName(), reason));
+    Object endOthers(HttpServletRequest request, Principal user, String reason) {
+      // Without Spring Security's login, the attribute stands for a login of the site's own.
+      String name =
+          user == null ? (String) request.getSession().getAttribute("role") : user.getName();
+      return Map.of("ended", sessions.getObject().endOtherDevices(name, reason));
     }
 
     @GetMapping("/end-all")

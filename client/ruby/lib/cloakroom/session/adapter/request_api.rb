@@ -2,6 +2,14 @@
 
 module Cloakroom
   module Session
+    # Raised when a call must end the devices of the session's user, but the session has data and no user.
+    class NoLogin < StandardError
+      def initialize(message = "this session has data but no user, so the store cannot log out its devices. " \
+                               "If somebody is logged in, set the option `user` to the session key with the id")
+        super
+      end
+    end
+
     # The object in <tt>env["cloakroom"]</tt>: the calls that an application can make on the request's session, mainly
     # to list and log out the user's devices.
     #
@@ -11,6 +19,9 @@ module Cloakroom
       include Plain
 
       KEY = "cloakroom"
+      # What Rack and Rails keep for any visitor.
+      HOUSEKEEPING = %w[session_id _csrf_token csrf].freeze
+      private_constant :HOUSEKEEPING
 
       def initialize(state)
         super(KEY)
@@ -39,7 +50,7 @@ module Cloakroom
       end
 
       def end_other_devices(reason: nil)
-        as_user(otherwise: 0) do
+        end_devices do
           record = core.record
           raise NoSession, "the session has ended, or has another id" unless record.live? || record.device_exists?
 
@@ -47,7 +58,7 @@ module Cloakroom
         end
       end
 
-      def end_all_devices(reason: nil) = as_user(otherwise: 0) { client.end_all_devices(user, reason: reason) }
+      def end_all_devices(reason: nil) = end_devices { client.end_all_devices(user, reason: reason) }
 
       def update_all_devices(set: {}, remove: [])
         as_user(otherwise: 0) { client.update_all_devices(user, set: set, remove: remove) }
@@ -129,6 +140,14 @@ module Cloakroom
           next otherwise unless user
 
           Client.reporting_to(DeviceCallListener.new(@state), &block)
+        end
+      end
+
+      # Like #as_user, but raises NoLogin if the session may hold a login that the block would silently miss.
+      def end_devices(&block)
+        as_user(otherwise: nil, &block) || @state.synchronize do
+          may_hide_login = !core.user && core.data.except(*HOUSEKEEPING).any? && core.record.live?
+          may_hide_login ? raise(NoLogin) : 0
         end
       end
 

@@ -268,6 +268,8 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
   /**
    * Logs out the user's devices except that of this request, and returns how many. Copies of this
    * browser's remember cookie end too, so the response sets a new one.
+   *
+   * @throws IllegalStateException if the request's stored session has attributes but no user
    */
   public long endOtherDevices(String user) {
     return endOtherDevices(user, null);
@@ -281,7 +283,12 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
         "endOtherDevices needs a request that has used its session");
     String ownHandle = requestState.ownHandleOf(userOf(user));
     if (ownHandle == null) {
-      return endAllDevices(user, detail);
+      long count = endAllDevices(user, detail);
+      Assert.state(!requestState.ownSession.ownership().mayHideLogin(),
+          "This session has data but no user, so the store cannot log out its devices. In place of "
+          + "the option `user` of other stores, log in with Spring Security, or set the attribute "
+          + "FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME");
+      return count;
     }
     backend.rememberedDevices().keepCookiesAtRevocation(requestState);
     long count = records.revokeFor(detail, userOf(user), "ALL", "EXCEPTHANDLE", ownHandle);

@@ -4,6 +4,7 @@ import static org.springframework.session.FindByIndexNameSessionRepository.PRINC
 
 import cloakroom.spring.Users.Owner;
 import java.util.Set;
+import java.util.regex.Pattern;
 import org.springframework.data.redis.serializer.SerializationException;
 
 /**
@@ -15,9 +16,23 @@ import org.springframework.data.redis.serializer.SerializationException;
  * an attribute, which outlasts logins and logouts unless {@link #settleImpersonator} removes it.
  */
 record Ownership(Backend backend, CloakroomSession session) {
+  /** The attributes that Spring keeps for any visitor, such as the CSRF token. */
+  private static final Pattern HOUSEKEEPING =
+      Pattern.compile("SPRING_SECURITY_|org\\.springframework\\.(security|web)\\.");
+
   /** Whether the session has a user once its changes are saved. */
   boolean willHaveUser() {
     return !ownerAfter(attributes().assigned()).user().isEmpty();
+  }
+
+  /** Whether an anonymous session still exists, with attributes that may hold an unknown login. */
+  boolean mayHideLogin() {
+    if (!session.isLive() || !stored().isSaved() || stored().hasUser() || willHaveUser()) {
+      return false;
+    }
+    boolean hasData = stored().fields().keySet().stream().map(Stored::attributeOf)
+        .anyMatch(name -> name != null && !HOUSEKEEPING.matcher(name).lookingAt());
+    return hasData && backend.records().peek(stored().id()) != null;
   }
 
   /** Whether the next save changes the session's user, or whom he acts as. */
