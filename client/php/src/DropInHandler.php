@@ -7,10 +7,10 @@ namespace Cloakroom;
 use Cloakroom\DropIn\DeviceCalls;
 use Cloakroom\DropIn\Fields;
 use Cloakroom\DropIn\Lock;
-use Cloakroom\DropIn\Owner;
 use Cloakroom\DropIn\Passive;
 use Cloakroom\DropIn\Read;
 use Cloakroom\DropIn\Records;
+use Cloakroom\DropIn\Regeneration;
 use Cloakroom\DropIn\RequestState;
 use Cloakroom\DropIn\SavePath;
 use Cloakroom\DropIn\Settings;
@@ -51,8 +51,6 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     private ?Passive $passive = null;
     /** The session that session_start() has extended, until PHP saves or destroys it. */
     private ?Read $extended = null;
-    /** The session that enters or leaves an impersonation, until session_regenerate_id() tells its new id. */
-    private ?Read $switching = null;
 
     /**
      * @param \Redis|\Predis\Client|\Closure $redis the client, or a function that connects it at the first use
@@ -117,9 +115,11 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
 
     public function validateId(#[\SensitiveParameter] string $id): bool
     {
-        $this->request();
+        $request = $this->request();
         try {
-            return $this->records->load($id)->handle !== null;
+            $isValid = $this->records->load($id)->handle !== null;
+            $request->rejectedId ??= $isValid ? null : $id;
+            return $isValid;
         } catch (StoreException $e) {
             // Defer the error: after an exception here, PHP would send a new cookie and so log the user out.
             $this->failure = [$id => $e];
@@ -142,8 +142,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
                     return false;
                 }
             }
-            $text = $request->read($id);
-            $this->afterRead($request, $id, $text);
+            $ownId = $request->resolve($id);
+            $text = $request->read($ownId);
+            $this->afterRead($request, $ownId, $text);
             return $text;
         } catch (\Throwable $e) {
             $this->fail($id, $e);
@@ -161,9 +162,14 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             }
             $request = $this->request();
             $isCalledByPhp = $this->inspectWrite($id, $data);
-            if ($this->mustSave($id, $data)) {
-                $request->write($id, $data, $isCalledByPhp ? $_SESSION : null);
+            $request->regeneration?->beforeWrite($id);
+            $ownId = $request->resolve($id);
+            $isLeft = $this->records->user !== null && self::isRegenerating()
+                && !$this->regeneration()->keep($ownId, $data);
+            if (!$isLeft && $this->mustSave($ownId, $data)) {
+                $request->write($ownId, $data, $isCalledByPhp ? $_SESSION : null);
             }
+            $this->extended = null;
             return true;
         } catch (\Throwable $e) {
             $this->fail($id, $e);
@@ -175,13 +181,15 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         $request = $this->request();
         try {
             $isCalledByPhp = $this->inspectWrite($id, $data);
-            if (!$this->mustSave($id, $data)) {
+            $request->regeneration?->beforeWrite($id);
+            $ownId = $request->resolve($id);
+            if (!$this->mustSave($ownId, $data)) {
                 return true;
             }
-            if ($isCalledByPhp && $request->needsWrite($id)) {
-                $request->write($id, $data, $_SESSION);
+            if ($isCalledByPhp && $request->needsWrite($ownId)) {
+                $request->write($ownId, $data, $_SESSION);
             } else {
-                $request->touch($id);
+                $request->touch($ownId);
             }
             return true;
         } catch (\Throwable $e) {
@@ -193,11 +201,12 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     {
         $this->extended = null;
         try {
-            $read = $this->request()->readOf($id);
-            $isSwitch = self::isRegenerating() && (new Owner($this->records, $read))->isSwitch($_SESSION ?? []);
-            $this->switching = $isSwitch ? $read : null;
-            if (!$isSwitch) {
-                $this->request->destroy($id);
+            $request = $this->request();
+            if (self::isRegenerating()) {
+                $this->regeneration()->delete($request->resolve($id));
+            } else {
+                $request->regeneration?->logOut($id);
+                $request->destroy($id);
             }
             return true;
         } catch (\Throwable $e) {
@@ -243,8 +252,8 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /** Returns the seconds until the session ends, or null if there is none. This does not extend the session. */
     public function endsIn(): ?int
     {
-        $this->request();
-        return session_id() === '' ? null : $this->records->secondsLeft(session_id());
+        $id = $this->request()->resolve(session_id());
+        return $id === '' ? null : $this->records->secondsLeft($id);
     }
 
     /**
@@ -268,7 +277,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     public function devices(string|int|null $user = null): array
     {
         $user = $this->named($user);
-        return $this->records->users()->devices($user, $this->records->storedId(session_id()));
+        $id = $this->request->resolve(session_id());
+        $currentId = $this->request->readOf($id)->successor->id ?? $id;
+        return $this->records->users()->devices($user, $this->records->storedId($currentId));
     }
 
     /** Logs out one of the user's devices, and returns whether it was logged in. */
@@ -281,7 +292,8 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /** Logs out the user's other devices, and returns the number of ended sessions. */
     public function endOtherDevices(?string $reason = null): int
     {
-        return $this->deviceCalls()->revokeOthers($this->named(), session_id(), $reason ?? Users::OTHERS_ENDED);
+        $id = $this->request()->resolve(session_id());
+        return $this->deviceCalls()->revokeOthers($this->named(), $id, $reason ?? Users::OTHERS_ENDED);
     }
 
     /** Logs the user out everywhere, and returns the number of ended sessions. */
@@ -343,25 +355,19 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             $this->extended = $request->readOf($id);
             return;
         }
-        if ($text === '') {
-            $this->prepareNewId($request, $id);
+        if ($text !== '') {
+            return;
+        }
+        if ($request->regeneration !== null && self::isRegenerating(extraFrames: 1)) {
+            $request->regeneration->enter($id);
+        } else {
+            Settings::logIgnored($this->path);
         }
     }
 
-    /** Stores a user's session under the id that session_regenerate_id() has chosen, before PHP would. */
-    private function prepareNewId(RequestState $request, #[\SensitiveParameter] string $id): void
+    private function regeneration(): Regeneration
     {
-        $switching = $this->switching;
-        $this->switching = null;
-        $hasLogin = $switching !== null || $request->hasDestroyedLogin();
-        if (!$hasLogin || !self::isRegenerating(extraFrames: 2)) {
-            Settings::logIgnored($this->path);
-            return;
-        }
-        $isMoved = $switching !== null && $request->move($switching, $id);
-        if (!$isMoved) {
-            $request->copyLogin($id);
-        }
+        return $this->request->regeneration ??= new Regeneration($this->request, $this->records);
     }
 
     private function deviceCalls(): DeviceCalls
@@ -480,8 +486,10 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
                 return;
             }
             $mayWrite = $this->lock?->allowsWrite() ?? true;
-            if ($mayWrite && $this->mustSave($id, $text)) {
-                $this->request->write($id, $text, $_SESSION);
+            $this->request->regeneration?->beforeWrite($id);
+            $ownId = $this->request->resolve($id);
+            if ($mayWrite && $this->mustSave($ownId, $text)) {
+                $this->request->write($ownId, $text, $_SESSION);
             }
         } finally {
             $this->releaseLock();

@@ -62,7 +62,7 @@ class DropInTest(Pages):
                     1 => session_abort(),
                     2 => session_reset(),
                     3 => session_unset(),
-                    4 => session_regenerate_id((bool) mt_rand(0, 1))
+                    4 => session_regenerate_id(mt_rand(0, 1) || %s)
                         && $ids[mt_rand(0, 2)] = session_id(),
                     5 => $_SESSION = array_diff_key($_SESSION, [$key => 0]),
                     default => null,
@@ -70,10 +70,15 @@ class DropInTest(Pages):
                 session_write_close();
             }
             return $seen;"""
-        usual = self.script(f"""ini_set('session.save_handler', 'redis');
-            ini_set('session.save_path', 'tcp://127.0.0.1:{self.place.port}'); {walk}""")
-        self.assertGreater(len({text for _, text in usual}), 50)
-        self.assertEqual(self.script(f"session_set_save_handler(store()); {walk}"), usual)
+        # With the option `user`, an old id that is kept holds no login of its own.
+        for user, deletes in (("null", "false"), ("'user'", "true")):
+            self.place.call("FLUSHALL")
+            usual = self.script(f"""ini_set('session.save_handler', 'redis');
+                ini_set('session.save_path', 'tcp://127.0.0.1:{self.place.port}');
+                {walk % deletes}""")
+            self.assertGreater(len({text for _, text in usual}), 50)
+            self.assertEqual(self.script(
+                f"session_set_save_handler(store(user: {user})); {walk % deletes}"), usual)
 
     def test_write_and_read_preserve_any_id_and_text_in_each_namespace(self):
         self.assertEqual(self.script(r"""
@@ -161,7 +166,7 @@ class DropInTest(Pages):
                         self.page(f"""begin(); [$id, $values] = [session_id(), $_SESSION];
                             session_write_close(); store()->{ending}; {after}
                             session_start(); $_SESSION = $values + ['late' => 1]; {renewal}""")
-                        left = {"next": 1} if after and not renewal else []
+                        left = {"next": 1} if after and "true" not in renewal else []
                         self.assertEqual(self.session(), left)
 
     def test_regenerate_cannot_undo_a_destroy_even_without_the_user_option(self):

@@ -31,6 +31,7 @@ ALL = [
     RUNNING_ONLY := Difference("A superseded id opens no session"),
     NO_GRACE := Difference("A renewal has no grace period",
                            {("renewal", "logged_in"): "move:renewal"}),
+    MISSED_LOGOUT := Difference("A logout can miss a renewed id"),
     Difference("A late logout also ends the device's next login", {
         ("logout", "ended"): "end_device+forget:ended",
         ("leave", "ended"): "end_device+go_on:ended",

@@ -243,7 +243,8 @@ class Model:
         self.renew(request)
         request.id.state = "ended"
         if permitted.COPY in self.differences:
-            request.id.is_renewed = False
+            if not request.user or permitted.MISSED_LOGOUT in self.differences:
+                request.id.is_renewed = False
             if not request.user:
                 request.id.session.data |= {
                     key: Allowed(request.read[key].values | request.latest[key].values,
@@ -278,7 +279,7 @@ class Model:
 
     def forget(self, request: Request) -> None:
         """A logout without a live session. It still reaches one whose id was only renewed."""
-        is_unnoticed = request.is_new and permitted.NO_GRACE in self.differences
+        is_unnoticed = request.is_new and permitted.MISSED_LOGOUT in self.differences
         if request.sent.is_renewed and not is_unnoticed:
             self.end([request.sent.session], Rule.LOGOUT)
         self.issue(request, Session(None, optional(request.rule, request.sent.view()),

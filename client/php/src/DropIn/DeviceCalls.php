@@ -18,7 +18,7 @@ final class DeviceCalls
     /** Updates all of a user's sessions and returns their count. Also updates `$_SESSION` if its login is unsaved. */
     public function update(string $user, Update $update): int
     {
-        $read = $this->request->readOf(session_id());
+        $read = $this->request->readOf($this->request->resolve(session_id()));
         // Throw for an opaque (such as encrypted) session: its user is unknown, so the update would miss it.
         if (Fields::isOpaque($read->fields ?? [])) {
             throw Update::storedWhole("this request's has no readable keys");
@@ -61,10 +61,13 @@ final class DeviceCalls
             // An impersonated session is none of the customer's devices.
             return $this->revoke($user, ['ALL'], $reason);
         }
-        $handle = $this->request->readOf($id)?->handle;
-        $storedId = $this->records->storedId($id);
-        $revoke = fn (): int => $this->records->users()->revokeOthers($user, $handle, $storedId, $reason);
-        return $this->endSessions($user, $revoke);
+        $this->request->endsOldId = true;
+        return $this->endSessions($user, function () use ($user, $id, $reason): int {
+            $read = $this->request->readOf($id);
+            $current = $read->successor ?? $read;
+            $storedId = $this->records->storedId($current->id ?? $id);
+            return $this->records->users()->revokeOthers($user, $current?->handle, $storedId, $reason);
+        });
     }
 
     /** Runs a revocation, and records which of the request's own sessions it has ended. */

@@ -11,6 +11,8 @@ use Cloakroom\Internal\Connection;
 /** @internal A session as the current request last read or wrote it. */
 final class Read
 {
+    public const FIRST_VERSION = 1;
+
     /** When the session was read, as returned by hrtime(). */
     public readonly int|float $time;
     /** The serialized session that PHP received, or null if the stored fields differ from it. */
@@ -37,6 +39,12 @@ final class Read
     public array $meta = [];
     /** The time of the login that the next save stores, in Unix milliseconds, unless that is the request's start. */
     public ?int $authAt = null;
+    /** Set if the id was superseded when the request last checked: see Renewals. */
+    public ?Link $link = null;
+    /** The user's current session, for a superseded id whose renewal is complete. */
+    public ?Read $successor = null;
+    /** @var array<?string> The updates of all sessions that a superseded id has missed. Null removes a field. */
+    public array $updates = [];
 
     /**
      * @param string|null $handle the session handle, or null if no session was found
@@ -77,9 +85,10 @@ final class Read
      * Builds the command options that save the request's changes.
      *
      * @param array<string> $fields
+     * @param string|null $handle another session that gets the changes
      * @return list<string|int> the options of SESSION.SAVE that write the fields to this session only
      */
-    public function changesTo(array $fields): array
+    public function changesTo(array $fields, ?string $handle = null): array
     {
         $names = array_keys($fields);
         $gone = array_keys(array_diff_key($this->fields, $fields, $this->updated));
@@ -87,7 +96,7 @@ final class Read
         $changed = array_diff_assoc($writable, $this->fields);
         $keepsOrder = $this->handle === null || $names === array_keys(array_intersect_key($this->fields, $fields));
         return [
-            ...$this->condition(),
+            ...($handle === null ? $this->condition() : ['IFHANDLE', $handle]),
             ...($gone ? ['DEL', count($gone), ...$gone] : []),
             ...Connection::pairs('FIELDS', array_map(Fields::stored(...), $changed)),
             ...($keepsOrder ? [] : ['ORDER', count($names), ...$names]),

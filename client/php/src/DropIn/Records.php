@@ -125,10 +125,20 @@ final class Records
         return $read->handle === null ? null : intdiv($read->ttlMs, 1000);
     }
 
-    public function destroy(#[\SensitiveParameter] string $id): void
+    /** Ends a session. Returns false if it is certain that the id had none. */
+    public function destroy(#[\SensitiveParameter] string $id): bool
     {
         $this->oldKeys?->delete($id);
-        $this->connection->callWithRetry(['SESSION.DESTROY', $this->storedId($id), 'NS', $this->namespace]);
+        $args = ['SESSION.DESTROY', $this->storedId($id), 'NS', $this->namespace];
+        try {
+            return $this->connection->call($args) !== 0;
+        } catch (StoreException $e) {
+            if (!$e->isLostReply()) {
+                throw $e;
+            }
+        }
+        $this->connection->call($args);
+        return true;
     }
 
     /**
@@ -159,6 +169,8 @@ final class Records
             return false;
         }
         $read->latest = $now->fields;
+        [$read->link, $read->successor] = [$now->link, $now->successor];
+        $read->updated += array_fill_keys(array_keys($now->updates), true);
         if ($read->user !== '' && $read->seen !== null && $now->seen > $read->seen) {
             $updates = $this->users()->updatedSince($this->storedId($read->id), $read->seen);
             // The server cannot list the updates of an id that is not a token. Each changed field may be one.
@@ -212,6 +224,11 @@ final class Records
         return $interimSession === null ? $successor : $id;
     }
 
+    public function renewals(): Renewals
+    {
+        return new Renewals($this);
+    }
+
     public function users(): Users
     {
         return new Users($this->connection, $this->namespace);
@@ -229,7 +246,19 @@ final class Records
         return ['USER', $user, ...Connection::pairs('META', $meta + Users::meta($this->meta))];
     }
 
-    private function find(#[\SensitiveParameter] string $id): Read
+    /** Reads the session that an id opens. */
+    public function find(#[\SensitiveParameter] string $id): Read
+    {
+        $read = $this->fetch($id);
+        return $read->link === null ? $read : $this->renewals()->open($read);
+    }
+
+    /**
+     * Reads what is stored under an id, without following its link.
+     *
+     * @param string|null $key the id with which the link is encrypted, if that is another
+     */
+    public function fetch(#[\SensitiveParameter] string $id, #[\SensitiveParameter] ?string $key = null): Read
     {
         $reply = $this->call('SESSION.LOAD', $this->storedId($id), ['JOINED', 'WITHTTL', 'WITHVERSION']);
         if ($reply === null) {
@@ -239,6 +268,11 @@ final class Records
         $read = new Read($id, $handle, $user, Fields::ofReply($reply, at: 7), (int) $idle, (int) $quietMs);
         $read->ttlMs = (int) $ttlMs;
         $read->seen = (int) $version;
+        // This names Link::FIELD without loading its class for every visitor.
+        $at = $user === '' ? array_search('_cloakroom_link', \array_slice($reply, 7), true) : false;
+        if ($at !== false) {
+            $read->link = Link::decode($reply[$at + 8] ?? '', $key ?? $id);
+        }
         return $read;
     }
 

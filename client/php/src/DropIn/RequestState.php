@@ -23,10 +23,15 @@ final class RequestState
     private const MAX_READS = 10000;
     /** The shortest idle timeout in any of the server's security policy presets, in seconds. */
     private const SHORTEST_PRESET = 900;
-    private const FIRST_VERSION = 1;
 
     /** The last logged-in session that PHP used. A new session for the same user is treated as a copy of it. */
     public ?Read $login = null;
+    /** Set once the request has called session_regenerate_id(). */
+    public ?Regeneration $regeneration = null;
+    /** Whether copies of the request's cookie must not outlive a renewal, as after a login under the old id. */
+    public bool $endsOldId = false;
+    /** The cookie's id, if it has no session, so that `session.use_strict_mode` has given the request another. */
+    public ?string $rejectedId = null;
 
     /** @var array<string, Read> The sessions that this request has read, by id. */
     private array $reads = [];
@@ -66,11 +71,45 @@ final class RequestState
         return $this->login !== null && !isset($this->reads[$this->login->id]);
     }
 
+    public function hasLost(Read $read): bool
+    {
+        return \in_array($read, $this->lost, true);
+    }
+
+    /** Continues the user's session under a new id, unless another request has renewed or ended it first. */
+    public function supersede(#[\SensitiveParameter] string $id): void
+    {
+        $old = $this->login;
+        assert($old !== null);
+        $renewals = $this->records->renewals();
+        (new Owner($this->records, $old))->beforeDestroy();
+        $record = $this->isLost($old) || $old->link !== null ? null : $renewals->begin($old);
+        if ($record === null) {
+            if ($this->isLost($old)) {
+                $this->lost[] = $old;
+            }
+            return;
+        }
+        unset($this->reads[$old->id]);
+        $this->destroyed = $old;
+        $sent = $old->merged($old->fields);
+        $copy = $this->copyLogin($id);
+        if ($copy === null) {
+            $this->records->destroy($old->id);
+        } elseif ($renewals->finish($record, $copy)) {
+            $this->applyConcurrentChanges($old, new Read($id, $copy->handle, $copy->user, $sent), $old->fields);
+            $copy->updated = $old->updated;
+        } else {
+            $this->destroy($id);
+            $this->lost[] = $this->login = $old;
+        }
+    }
+
     /**
-     * Saves the session under its new id right after session_regenerate_id() deletes the old one. PHP would only save
-     * it on close, so an update of all the user's sessions could miss it.
+     * Saves the session under its new id right after session_regenerate_id() has left the old one. PHP would only
+     * save it on close, so an update of all the user's sessions could miss it. Returns the copy, if it was stored.
      */
-    public function copyLogin(#[\SensitiveParameter] string $id): void
+    public function copyLogin(#[\SensitiveParameter] string $id): ?Read
     {
         $previous = $this->login;
         assert($previous !== null);
@@ -78,11 +117,11 @@ final class RequestState
         $owner = new Owner($this->records, $previous);
         [$sessionUser, $customer] = $owner->of($_SESSION ?? []);
         if ($sessionUser !== $user) {
-            return;
+            return null;
         }
         $undoesLogout = $this->continuesEndedLogin($id, $user, $previous->fields);
         if ($undoesLogout) {
-            return;
+            return null;
         }
         $target = new Read($id);
         $owner->prepare($target, $user, $customer, $_SESSION);
@@ -94,18 +133,19 @@ final class RequestState
                 throw $e;
             }
             // Ignore a rejected login here, because the later write reports it.
-            return;
+            return null;
         }
         if ($handle === null) {
-            return;
+            return null;
         }
         $this->copy = new Read($id, $handle, $user, $previous->fields);
         $this->copy->actingAs = $customer;
         $this->copy->text = null;
-        $this->copy->seen = self::FIRST_VERSION;
+        $this->copy->seen = Read::FIRST_VERSION;
         $this->copy->updated = $previous->updated;
         $this->remember($this->copy, isNew: true);
         $this->explainDestroyed($user);
+        return $this->copy;
     }
 
     /**
@@ -116,7 +156,7 @@ final class RequestState
     {
         $isMoved = $this->records->rotate($old->id, $id);
         if (!$isMoved) {
-            $this->destroy($old->id);
+            $this->destroy($old->id, nextUser: $old->user);
             return false;
         }
         unset($this->reads[$old->id]);
@@ -133,6 +173,12 @@ final class RequestState
             $this->destroy($this->copy->id);
             $this->destroyed = null;
         }
+    }
+
+    /** Returns the id under which the request uses the session that PHP knows as `$id`. */
+    public function resolve(#[\SensitiveParameter] string $id): string
+    {
+        return $this->regeneration?->resolve($id) ?? $id;
     }
 
     public function readOf(#[\SensitiveParameter] string $id): ?Read
@@ -211,19 +257,37 @@ final class RequestState
         }
     }
 
-    public function destroy(#[\SensitiveParameter] string $id): void
+    /** @param string|null $nextUser the user in the data that session_regenerate_id() takes along, if it is running */
+    public function destroy(#[\SensitiveParameter] string $id, ?string $nextUser = null): void
     {
-        $read = $this->reads[$id] ?? null;
-        if ($read?->fields) {
-            $isLost = $this->isLost($read);
-            if ($isLost) {
-                $this->lost[] = $read;
-            } elseif ($read->isSession && $read->user !== '') {
+        $read = $this->reads[$id] ?? new Read($id);
+        $isLost = $read->fields && $this->isLost($read);
+        $isLogin = $read->user !== '' && !$isLost;
+        $isSuperseded = $isLogin && $read->link !== null;
+        $isLogout = $nextUser === null || ($read->user !== '' && ($nextUser === '' || $this->endsOldId));
+        if ($isSuperseded && !$isLogout && $nextUser === $read->user) {
+            // Another request has renewed the id first, and has given it a grace period.
+            $isLost = true;
+        } else {
+            if ($isLogin && $read->isSession) {
                 (new Owner($this->records, $read))->beforeDestroy();
-                $this->destroyed = $read;
+            }
+            if ($isSuperseded) {
+                $this->records->renewals()->endSuccessor($id);
+            }
+            // Of two requests that have both found the login alive, only one ends it.
+            $hasEnded = $this->records->destroy($id);
+            $isLost = $isLost || ($isLogin && !$hasEnded && !$read->isRevoked);
+            if ($isLogout && ($isLost || !$isLogin) && $this->records->user !== null) {
+                $isSubstitute = $read->isSession && $read->handle === null;
+                $this->records->renewals()->endSuccessor($isSubstitute ? $this->rejectedId ?? $id : $id);
             }
         }
-        $this->records->destroy($id);
+        if ($isLost) {
+            $this->lost[] = $read;
+        } elseif ($isLogin && $read->isSession && $read->fields) {
+            $this->destroyed = $read;
+        }
         unset($this->reads[$id]);
         if ($id === $this->copy?->id) {
             $this->copy = null;
@@ -244,6 +308,7 @@ final class RequestState
             $this->lost = [];
             $this->login = null;
             $this->expectsLogin = true;
+            $this->regeneration?->issue();
         }
     }
 
@@ -281,7 +346,7 @@ final class RequestState
         if ($user !== '') {
             $this->explainDestroyed($user);
         }
-        if ($previous !== null) {
+        if ($previous !== null && !$this->hasDestroyedLogin()) {
             $this->applyConcurrentChanges($previous, new Read($id, $handle, $user, $sent), $fields);
         }
         if ($read !== null) {
@@ -373,6 +438,9 @@ final class RequestState
         } catch (StoreException $e) {
             self::dropIfRevoked($e);
         }
+        if ($handle === null && $read->user !== '' && $this->records->renewals()->merge($read, $fields)) {
+            return $read->handle;
+        }
         if ($handle === null && $this->expectsLogin && $user !== '') {
             self::logDroppedLogin('its id has ended. Call session_regenerate_id() after beginLogin()');
         }
@@ -387,6 +455,7 @@ final class RequestState
     private function logIn(Read $read, array $fields, string $user): ?string
     {
         assert($read->user === '' && $user !== '');
+        $this->endsOldId = $this->endsOldId || ($read->handle !== null && !$read->isNew);
         $handle = $this->saveAs($user, $read, $read->changesTo($fields));
         if ($handle !== null) {
             return $handle;
@@ -413,10 +482,32 @@ final class RequestState
             }
         }
         $handle = $this->saveAs($user, $read, $read->replacementBy($fields));
-        if ($handle !== null && $user !== '') {
+        if ($handle === null) {
+            return $this->endRenewedLogin($read, $fields, $user);
+        }
+        if ($user !== '') {
+            $this->endsOldId = true;
             $this->records->users()->explain($read->id, Users::REPLACED_BY_LOGIN);
         }
         return $handle;
+    }
+
+    /**
+     * Ends a login that may have another id by now. A superseded id then goes on as a session of its own.
+     *
+     * @param array<string> $fields
+     */
+    private function endRenewedLogin(Read $read, array $fields, string $user): ?string
+    {
+        $isSuperseded = $this->records->refresh($read) && $read->link !== null;
+        if ($isSuperseded || $user === '') {
+            $this->records->renewals()->endSuccessor($read->id);
+        }
+        if (!$isSuperseded) {
+            return null;
+        }
+        $this->records->destroy($read->id);
+        return $this->saveAs($user, $read, (new Read($read->id))->replacementBy($fields));
     }
 
     /** @param array<string> $fields */
@@ -459,9 +550,6 @@ final class RequestState
      */
     private function applyConcurrentChanges(Read $previous, Read $stored, array $fields): void
     {
-        if ($this->hasDestroyedLogin()) {
-            return;
-        }
         $isLive = $this->records->refresh($previous);
         if (!$isLive) {
             return;
@@ -479,8 +567,9 @@ final class RequestState
         if ($saved->handle === $read->handle) {
             $saved->seen = $read->seen;
             $saved->updated = $read->updated;
+            [$saved->link, $saved->successor] = [$read->link, $read->successor];
         } else {
-            $saved->seen = self::FIRST_VERSION;
+            $saved->seen = Read::FIRST_VERSION;
             $saved->updated = $previous->updated ?? [];
         }
         $this->remember($saved, isNew: $read->isNew || $read->handle === null);
@@ -506,7 +595,7 @@ final class RequestState
     private function remember(Read $read, bool $isNew): void
     {
         $read->isNew = $isNew;
-        $read->isSession = $read->id === session_id();
+        $read->isSession = $read->id === $this->resolve(session_id());
         $this->reads[$read->id] = $read;
         if ($read->isSession && $read->handle !== null) {
             $this->login = $read->user === '' ? null : $read;
@@ -554,7 +643,7 @@ final class RequestState
             if (!$this->mayStemFrom($old, $id, $user, $fields)) {
                 continue;
             }
-            $isLost = $this->isLost($old);
+            $isLost = ($old->link !== null && $this->hasLost($old)) || $this->isLost($old);
             if ($isLost) {
                 return true;
             }
