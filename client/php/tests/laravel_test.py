@@ -67,7 +67,7 @@ class LaravelCase(Pages):
 
 class Laravel(LaravelCase):
     def test_csrf_token_is_stored_only_if_a_page_shows_it(self) -> None:
-        self.page("return null;")
+        self.page("return null;", config=json.dumps({"session.cloakroom.previous_url": False}))
         self.assertEqual((self.browser.cookie, self.stats()["live"]), ("", 0))
         self.assertEqual(self.page("return csrf_token();"), self.page("return csrf_token();"))
 
@@ -88,10 +88,16 @@ class Laravel(LaravelCase):
         self.page("Auth::loginUsingId('ana'); session()->flash('note', 'hi');")
         self.assertEqual([self.page("return session('note');") for _ in range(2)], ["hi", None])
 
-    def test_previous_url_is_stored_if_the_option_is_on(self) -> None:
-        config = json.dumps({"session.cloakroom.previous_url": True})
+    def test_previous_url_is_stored_unless_the_option_is_off(self) -> None:
+        config = json.dumps({"session.cloakroom.previous_url": False})
         self.page("return null;", config=config)
-        self.assertIn("page", self.page("return session()->previousUrl();", config=config))
+        self.assertIsNone(self.page("return session()->previousUrl();", form="address"))
+        self.assertIn("form=address", self.page("return back()->getTargetUrl();"))
+
+    def test_previous_url_fails_no_page_at_full_memory(self) -> None:
+        self.page(self.LOGIN)
+        with self.place.with_full_memory():
+            self.assertEqual(self.page("return Auth::id();", padding="x" * 500), "ana")
 
     def test_device_list_shows_addresses_and_binding(self) -> None:
         config = json.dumps({"session.cloakroom.record_addresses": True})
@@ -179,6 +185,7 @@ class Laravel(LaravelCase):
                          self.page(show))
 
     def test_worker_leaks_no_session_state_between_requests(self) -> None:
+        config = json.dumps({"session.cloakroom.previous_url": False})
         self.page(self.LOGIN)
         for reset in ("", "session()->flush(); session()->regenerate();"):
             self.assertEqual(self.page(f"""$GLOBALS['then'] = function ($kernel) {{ {reset}
@@ -188,7 +195,7 @@ class Laravel(LaravelCase):
                     Auth::forgetGuards();
                     $seen[] = $kernel->handle(Illuminate\\Http\\Request::create($path))->original;
                 }}
-                return $seen; }};"""), [[None, "bob"], [None]])
+                return $seen; }};""", config=config), [[None, "bob"], [None]])
             self.assertEqual((self.page("return Auth::id();"), self.stats()["live"]), ("ana", 1))
 
     def test_worker_reset_keeps_a_manually_started_session(self) -> None:

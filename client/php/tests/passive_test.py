@@ -112,8 +112,7 @@ class Laravel(LaravelCase):
             $web[] = {PASSIVE};"""
         before = self.listed()["deadline"]
         for _ in range(2):
-            self.page("redirect()->guest('/login');", boot=boot,
-                      config=json.dumps({"session.cloakroom.previous_url": True}))
+            self.page("redirect()->guest('/login');", boot=boot)
         self.assertEqual((self.listed()["deadline"], self.page("return session('note');")),
                          (before, "hi"))
 

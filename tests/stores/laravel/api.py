@@ -26,13 +26,11 @@ def draw(rng: random.Random, users: list[str]) -> Calls:
             *([name] for name in (
                 "flush", "invalidate", "reflash", "ageFlashData", "regenerateToken", "save",
                 "restart", "isStarted", "getName", "passwordConfirmed", "readByHandler", "note",
-                "note", "changed", "changed", "fail"))]))
+                "note", "changed", "changed", "previousUrl", "fail"))]))
     return [["all"], *calls, ["all"]]
 
 
 DIFFERENCES = [
-    Difference("The previous URL is not stored", [[["put", "a", 1]], [["previousUrl"]]],
-               lambda steps: steps[-1].calls == [["previousUrl"]]),
     Difference("Each key is stored separately",
                [[["put", {"a": 1, "b": 2}]], [["forget", "a"], ["put", "a", 1]],
                 [["order", "a", "b"]]],

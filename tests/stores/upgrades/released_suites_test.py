@@ -61,6 +61,13 @@ DIFFERENCES: dict[str, dict[str, str]] = {
                "neither_extends_nor_revives_a_session", "writes_once_for_all_sessions")},
     },
     "php": {
+        **{f"laravel_test.Laravel.test_{name}": "a visitor's previous URL is stored" for name in (
+            "csrf_token_is_stored_only_if_a_page_shows_it",
+            "worker_leaks_no_session_state_between_requests")},
+        **{f"drop_in_test.DropInTest.test_{name}":
+           "session_regenerate_id(false) leaves no login under the old id, and no late cookie"
+           for name in ("late_write_is_dropped_even_after_a_second_session_start",
+                        "opening_sessions_by_id_behaves_as_with_phpredis")},
         "connection_test.Errors.test_server_errors_contain_no_session_id": ADVICE,
         "connection_test.Fallbacks.test_other_devices_end_on_a_server_without_excepthandle":
             FALLBACK,

@@ -26,6 +26,11 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         parent::__construct($container);
     }
 
+    public function storesPreviousUrl(): bool
+    {
+        return (bool) ($this->config['session.cloakroom.previous_url'] ?? true);
+    }
+
     protected function createCloakroomDriver(): Store
     {
         $config = $this->config['session'];
@@ -139,7 +144,9 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         if (!is_array($data)) {
             return null;
         }
-        unset($data['_previous']);
+        if (!$this->storesPreviousUrl()) {
+            unset($data['_previous']);
+        }
         if ($json) {
             // JSON cannot restore the object of form validation errors.
             unset($data['errors']);

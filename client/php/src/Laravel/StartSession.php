@@ -47,7 +47,7 @@ final class StartSession extends \Illuminate\Session\Middleware\StartSession
 
     protected function storeCurrentUrl(Request $request, $session): void
     {
-        if (!$session instanceof Store || ($this->manager->getSessionConfig()['cloakroom']['previous_url'] ?? false)) {
+        if (!$session instanceof Store || $this->manager->storesPreviousUrl()) {
             parent::storeCurrentUrl($request, $session);
         }
     }

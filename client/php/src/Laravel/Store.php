@@ -288,7 +288,7 @@ final class Store extends \Illuminate\Session\Store
         $session = $this->current();
         if ($session->isStored()) {
             try {
-                $state->commit($this->attributes);
+                $this->commitStored($state);
             } catch (StoreException $e) {
                 $this->settleRefusedSave($state, $beforeAging, $e);
             }
@@ -409,6 +409,21 @@ final class Store extends \Illuminate\Session\Store
                 throw $e;
             }
             return false;
+        }
+    }
+
+    /** Saves a stored session. If the server lacks room, the previous URL stays as it is, so that pages still work. */
+    private function commitStored(RequestState $state): void
+    {
+        try {
+            $state->commit($this->attributes);
+        } catch (StoreException $e) {
+            $e->throwUnless('OOM', 'QUOTA');
+            $stored = array_intersect_key($state->session->data(), ['_previous' => 0]);
+            if (($stored['_previous'] ?? null) === ($this->attributes['_previous'] ?? null)) {
+                throw $e;
+            }
+            $state->commit($stored + array_diff_key($this->attributes, ['_previous' => 0]));
         }
     }
 
