@@ -16,7 +16,7 @@ namespace {
 
 using testing::HasSubstr;
 using testing::Not;
-using Command = std::vector<std::string>;
+using SentWords = std::vector<std::string>;
 
 class UnusedSessionsTest : public MemoryLimitTest {
  protected:
@@ -24,7 +24,7 @@ class UnusedSessionsTest : public MemoryLimitTest {
   ~UnusedSessionsTest() override { EXPECT_THAT(space().Inconsistencies(), testing::IsEmpty()); }
 
   std::string NewId() { return fmt::format("a-session-id-{:020}", ++ids); }
-  Command Put(const std::string& id) const {
+  SentWords Put(const std::string& id) const {
     return {"SESSION.PUT", "shop", id, "", "IDLE", "86400", "FIELDS", "1", "page", page};
   }
   /// Creates anonymous sessions, a millisecond apart.
@@ -43,9 +43,9 @@ class UnusedSessionsTest : public MemoryLimitTest {
     return static_cast<size_t>(
         std::ranges::count_if(some, [this](const std::string& id) { return Lives(id); }));
   }
-  std::string Transaction(const std::vector<Command>& commands) {
+  std::string Transaction(const std::vector<SentWords>& commands) {
     h.Run("MULTI");
-    for (const Command& command : commands) h.Run(command);
+    for (const SentWords& command : commands) h.Run(command);
     return h.Run("EXEC");
   }
   const SessionSpace& space() { return h.shard.keys().sessions(); }
@@ -130,7 +130,7 @@ TEST_F(UnusedSessionsTest, EveryKindOfSessionWriteEvicts) {
   const std::vector<std::string> all = Crawl(1000);
   const std::string large(20'000, '#');
   const std::string login = "return redis.call('SESSION.CREATE', 'shop', 'bob')";
-  const std::vector<std::vector<Command>> writes = {
+  const std::vector<std::vector<SentWords>> writes = {
       {{"SESSION.CREATE", "shop", "ana"}},
       {{"SESSION.ANON", "shop"}},
       {Put(NewId())},
@@ -144,7 +144,7 @@ TEST_F(UnusedSessionsTest, EveryKindOfSessionWriteEvicts) {
       {{"EVAL", "#!lua\n" + login, "0"}},
       {{"SESSION.CREATE", "shop", "ana"}, {"GET", "key"}},
       {{"EVAL", login, "0"}, {"GET", "key"}}};
-  for (const std::vector<Command>& write : writes) {
+  for (const std::vector<SentWords>& write : writes) {
     Limit(-5000);
     const uint64_t before = Evicted();
     const std::string reply = write.size() == 1 ? h.Run(write[0]) : Transaction(write);
@@ -207,7 +207,7 @@ TEST_F(UnusedSessionsTest, MigrationMarkersAreSpared) {
 
 TEST_F(UnusedSessionsTest, EvictionGoesOnAfterAllSessionsHaveEnded) {
   Limit(1'000'000);
-  for (const Command& end : {Command{"SESSION.REVOKEALL", "shop"}, Command{"FLUSHALL"}}) {
+  for (const SentWords& end : {SentWords{"SESSION.REVOKEALL", "shop"}, SentWords{"FLUSHALL"}}) {
     Crawl(2000);
     EXPECT_THAT(h.Run(end), Not(testing::StartsWith("-")));
     EXPECT_EQ(h.shard.evictor().EvictableSessionBytes(), 0U);
