@@ -40,6 +40,8 @@ class BusyNodes {
 
   void Run(size_t more_nodes) {
     Bootstrap(world_, 3 + more_nodes + world_.random().Below(5));
+    // The first session of a namespace changes the topology.
+    static_cast<void>(RespClient(world_).Insist({"SESSION.ANON", "safe"}));
     for (uint64_t version = 0; world_.good() && version != world_.topology().version;) {
       version = world_.topology().version;
       world_.Sleep(2500);

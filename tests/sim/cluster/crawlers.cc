@@ -21,6 +21,7 @@ class Crawlers {
 
   void Direct() {
     Bootstrap(world_, 2 * (world_.replicas + 1));
+    Limit("3mb");  // The shards' shares follow their memory, so this may move slots.
     world_.Sleep(3000);
     AwaitLevel();
     Visit();

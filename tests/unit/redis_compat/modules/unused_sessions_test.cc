@@ -20,7 +20,10 @@ using SentWords = std::vector<std::string>;
 
 class UnusedSessionsTest : public MemoryLimitTest {
  protected:
-  UnusedSessionsTest() { RegisterScripting(h.registry); }
+  UnusedSessionsTest() {
+    RegisterScripting(h.registry);
+    RegisterDatabases(h.registry);
+  }
   ~UnusedSessionsTest() override { EXPECT_THAT(space().Inconsistencies(), testing::IsEmpty()); }
 
   std::string NewId() { return fmt::format("a-session-id-{:020}", ++ids); }

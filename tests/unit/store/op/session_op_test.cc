@@ -164,7 +164,7 @@ TEST(SessionOpTest, EveryKindComesBack) {
   int kinds = 0;
   for (Op op; reader.Next(op); ++kinds) EXPECT_TRUE(DecodesAs(op)) << static_cast<int>(op.kind);
   EXPECT_TRUE(reader.ok());
-  EXPECT_EQ(kinds, 11) << "one of them twice";
+  EXPECT_EQ(kinds, 12) << "one of them twice";
 }
 
 // A user and a namespace are the op's key, so that a router finds the slot without reading on.

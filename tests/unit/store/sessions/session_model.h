@@ -197,7 +197,10 @@ class SessionModel {
   void Slide(Session& session) {
     const TimeMs slid = std::min(now + session.idle_ms, session.abs());
     const TimeMs quantum = std::min(Policy(session.ns).quantum_ms, session.idle_ms / 20);
-    if (slid - session.deadline() >= std::max<TimeMs>(quantum, 1)) session.seen = now;
+    const TimeMs first_minute_end = session.created + kMinuteMs;
+    const bool spares =
+        session.user.empty() && session.seen < first_minute_end && now >= first_minute_end;
+    if (spares || slid - session.deadline() >= std::max<TimeMs>(quantum, 1)) session.seen = now;
   }
 
   /// Forgets sessions that nothing can name any more, to keep the walks short.

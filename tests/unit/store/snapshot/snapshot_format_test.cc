@@ -88,7 +88,7 @@ TEST(ImageFormatTest, ANewerFormatIsRefusedByName) {
   ASSERT_FALSE(read.has_value());
   EXPECT_EQ(read.error().code, Code::kUnavailable);
   EXPECT_EQ(read.error().message,
-            "a newer build wrote it, in format 11; this build reads formats up to 8");
+            "a newer build wrote it, in format 12; this build reads formats up to 9");
 }
 
 }  // namespace

@@ -175,9 +175,10 @@ TEST_F(ImageLoaderTest, ANewerFormatIsRefused) {
   const Result<uint64_t> read = Load();
   ASSERT_FALSE(read.has_value());
   EXPECT_EQ(read.error().code, Code::kUnavailable);
-  EXPECT_EQ(read.error().message,
-            "cannot read the snapshot /images/one: a newer build wrote it, in format 9; this build "
-            "reads formats up to 8");
+  EXPECT_EQ(
+      read.error().message,
+      "cannot read the snapshot /images/one: a newer build wrote it, in format 10; this build "
+      "reads formats up to 9");
 }
 
 TEST_F(ImageLoaderTest, TooFewDatabasesAreNoDamage) {

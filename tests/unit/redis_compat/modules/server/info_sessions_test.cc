@@ -75,7 +75,7 @@ TEST_F(InfoSessionsTest, NoNamePassesForAnotherField) {
     EXPECT_EQ(text.find("\r\n" + field + ":"), std::string::npos)
         << field << ": its first word is missing in info_sessions.cc";
     EXPECT_NE(text.find(field.substr(1) + ":live=1,"), std::string::npos) << field;
-    h.Run("FLUSHALL");
+    h.shard.Reset();
   }
 }
 
