@@ -158,6 +158,7 @@ enum class Joint : uint8_t { kOptional, kRequired, kOr, kAnd, kAndMaybe };
   X(WithVersion, with_version, Flag("WITHVERSION"))                                   \
   X(NoExtend, no_extend, Flag("NOEXTEND"))                                            \
   X(WithTtl, with_ttl, Flag("WITHTTL"))                                               \
+  X(Adopt, adopted_version, Number("ADOPT version"))                                  \
   X(Secret, secret, Text("SECRET secret", kHidden))                                   \
   X(Peek, peek, Flag("PEEK"))
 

@@ -69,6 +69,12 @@ bool HasFlag(Args args) {
   return options && (*options).*Flag::kMember;
 }
 
+/// An adoption ends the session of a user who is blocked or revoked.
+bool SaveMayLogOut(Args args) {
+  const auto options = opt::SessionSave::Parse(args);
+  return options && (options->logout || options->adopted_version);
+}
+
 bool RemembersForNoTime(Args args) { return args[2] == "0"; }
 
 template <typename Arguments>
@@ -267,7 +273,7 @@ constexpr CommandSpec kSession[] = {
                                      "Creates, changes or extends the session of a framework's id",
                                      Limited<SessionSave>)
               .With(SessionSaveFootprint)
-              .LogsOut(HasFlag<opt::SessionSave, opt::Logout>),
+              .LogsOut(SaveMayLogOut),
           "0.4.0"),
     SessionRow<opt::SessionList>(
         "session.list", -3, kReadonly | kUserSessions, kSecond,

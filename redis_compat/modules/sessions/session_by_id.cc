@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "redis_compat/command/login_age.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_database.h"
@@ -9,6 +10,7 @@
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
 #include "redis_compat/modules/sessions/session_waits.h"
+#include "store/operations/sessions/adoption.h"
 #include "store/operations/sessions/repeated_rotation.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/session_rules.h"
@@ -39,6 +41,57 @@ Result<SaveRequest> SaveRequestOf(const CommandContext& ctx, const opt::SessionS
   if (!options.if_handle) return request;
   TRY(request.handle, HandleOf(*options.if_handle, "IFHANDLE"));
   return request;
+}
+
+bool HasOnlyOptionsOfAdoption(const opt::SessionSave& options) {
+  return options.if_handle && options.user && !options.xx && !options.replace && !options.restart &&
+         !options.auth_at && !options.auth_age_ms && !options.idle_ms && !options.deleted &&
+         !options.fields && !options.order && !options.seen_version;
+}
+
+/// Describes an adoption to other shards: as a login from when the session began, without a limit.
+opt::ForOtherShards AsEarlierLogin(const CommandContext& ctx, const SessionView& session) {
+  opt::ForOtherShards login;
+  // AuthTimeOf adds the time for which the command has waited. The extra millisecond lets a
+  // revocation in the session's first one count.
+  const TimeMs waited_ms = WaitedMs(ctx.client.received_ms, ctx.shard.steady());
+  login.auth_age_ms = ctx.now - session.created - waited_ms + 1;
+  login.cap = SessionCap();
+  return login;
+}
+
+/// SESSION.SAVE ns id IFHANDLE handle USER user ADOPT version [META ...]: see adoption.h.
+Result<void> SaveAdoption(CommandContext& ctx, const PresentedToken& id,
+                          const opt::SessionSave& options, Reply& reply) {
+  if (!HasOnlyOptionsOfAdoption(options))
+    return Fail(Code::kInvalid, "ADOPT needs IFHANDLE and USER, and takes only META besides");
+  TRY(const SessionHandle handle, HandleOf(*options.if_handle, "IFHANDLE"));
+  const SessionSpace& space = ctx.keys.sessions();
+  const PresentedToken token = TokenOfId(space, id, ctx.now);
+  const std::optional<FoundSession> found =
+      FindAdoptable(space, token, handle, *options.adopted_version, ctx.now);
+  if (!found) return reply.Null();
+
+  const Namespace& ns = space.NamespaceOf(found->view);
+  const std::string_view user = *options.user;
+  const opt::ForOtherShards login = AsEarlierLogin(ctx, found->view);
+  OtherShards others(ctx, login);
+  const auto admitted = [&]() -> Result<void> {
+    TRY_VOID(CheckAuthAt(space, &ns, user, AuthTimeOf(ctx, login), ctx.now, ctx.now));
+    return others.AgreeToPut(id.ns, token, user);
+  }();
+  if (!admitted) {
+    const Code code = admitted.error().code;
+    if (code != Code::kRevoked && code != Code::kBlocked) return admitted;
+    AddEnd(space, ns, found->key, SessionEnd::kRevoked, ctx.now, ctx.batch);
+    WaitUntilFinal(ctx, id.ns);
+    return reply.Null();
+  }
+  TRY_VOID(AdoptSession(space, *found, user, ListOf(options.meta), ctx.now, ctx.batch));
+  ApplyAckPolicy(ctx, id.ns);
+  reply.Array(2);
+  reply.Bulk(id.text);
+  return reply.Bulk(HandleText(handle));
 }
 
 }  // namespace
@@ -100,6 +153,8 @@ Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PresentedToken id, IdOf(args));
   TRY(const auto& options, opt::SessionSave::Parse(args));
   TRY_VOID(CheckDatabase(ctx, id.ns));
+  if (options.adopted_version) [[unlikely]]
+    return SaveAdoption(ctx, id, options, reply);
   TRY(SaveRequest request, SaveRequestOf(ctx, options));
   const SessionSpace& space = ctx.keys.sessions();
   std::optional<UpdateKeeper> keeper =

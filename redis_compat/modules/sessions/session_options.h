@@ -26,7 +26,7 @@ using SessionResume = Command<"ns secret", To, Or<Peek>, Idle, Abs, Device, Repo
 using SessionForget = Command<"ns secret", Keep>;
 using SessionLoad = Command<"ns id", Joined, WithVersion, WithTtl>;
 using SessionSave = Command<"ns id", Nx, Or<Xx>, Or<IfHandle>, Replace, Restart, User, Or<Logout>,
-                            AuthAt, Or<AuthAge>, Idle, Del, Meta, Fields, Order, Seen>;
+                            AuthAt, Or<AuthAge>, Idle, Del, Meta, Fields, Order, Seen, Adopt>;
 using SessionList = Command<"ns user", Cursor, Count, Current>;
 using SessionRead = Command<"ns user handle">;
 using SessionUpdate =

@@ -169,8 +169,14 @@ class FullDiskTest(InFolder):
             client.call("SESSION.POLICY", "bank", "SET", "on-reuse", "revoke")
             stolen = client.call("SESSION.CREATE", "bank", "ana")[1]
             renewed = client.call("SESSION.ROTATE", stolen)[1]
+            handle = client.call("SESSION.SAVE", "blog", "id", "FIELDS", 1, "user", "ana")[1]
+            adoption = "SESSION.SAVE", "blog", "id", "IFHANDLE", handle, "USER", "ana", "ADOPT", 1
             fill_disk(mount)
             fill_log(client)
+            self.assert_refused(client, *adoption)
+            client.call("SESSION.REVOKE", "blog", "ana", "ALL")
+            self.assertIsNone(client.call(*adoption))
+            self.assertIsNone(client.call("SESSION.LOAD", "blog", "id"))
             self.assertEqual(client.call("SESSION.RESUME", "shop", secret, "PEEK")[1], b"ana")
             for words in logouts:
                 client.call(*words)

@@ -13,7 +13,14 @@ namespace {
 /// `ids`. Returns an empty command if the anonymous session could not be created.
 Words AnyLogin(Episode& episode, RespClient& client, Words& ids) {
   const std::string id = ids.emplace_back(episode.NewId());
-  const uint64_t random = episode.world.random().Below(8);
+  const uint64_t random = episode.world.random().Below(10);
+  if (random >= 8) {
+    const RespValue saved = episode.Send(client, {"SESSION.SAVE", episode.ns, id});
+    if (!saved.ok() || saved.is_null()) return {};
+    Words adoption = {"SESSION.SAVE", episode.ns, id, "IFHANDLE", saved.At(1).text};
+    adoption.insert(adoption.end(), {"USER", episode.user, "ADOPT", "1"});
+    return adoption;
+  }
   if (random < 4 && !episode.Send(client, {"SESSION.PUT", episode.ns, id, ""}).ok()) return {};
   if (random < 2)
     return {"SESSION.ROTATE", id, "USER", episode.user, "TO", ids.emplace_back(episode.NewId())};
