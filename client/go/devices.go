@@ -119,7 +119,7 @@ func (s *Store) EndOtherDevices(ctx context.Context, user string) (int, error) {
 		selected.scope = allDevices
 	}
 	count, err := s.revoke(ctx, selected, "other devices logged out")
-	if err != nil || ownHandle != "" {
+	if err != nil {
 		return count, err
 	}
 	return count, s.checkLoginIsKnown(ctx)

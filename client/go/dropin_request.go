@@ -56,6 +56,9 @@ func (r *dropInRequest[K]) load(ctx context.Context, id string) (Fields, error) 
 		r.cookieID = id
 	}
 	session, err := r.readOrMigrate(ctx, id)
+	if err == nil && session.user == "" && session.fields[r.store.options.UserKey] != "" {
+		session, err = r.adopt(ctx, session)
+	}
 	if err == nil && r.store.hasImpersonatorKey(session.fields) {
 		session, err = r.checkImpersonation(ctx, session)
 	}
@@ -223,11 +226,12 @@ func (r *dropInRequest[K]) handleOf(user string) string {
 
 // mayHideLogin implements [activeRequest].
 func (r *dropInRequest[K]) mayHideLogin(ctx context.Context) (bool, error) {
-	if len(r.sessions) == 0 {
-		return false, nil
-	}
-	session := r.sessions[0]
-	if session.user != "" || len(session.fields.with(Fields{r.store.format.OwnKey: ""})) == 0 {
+	// With gorilla/sessions, a request may have several sessions, of which one holds the login.
+	login := r.find(func(session *storedSession) bool { return session.user != "" })
+	session := r.find(func(session *storedSession) bool {
+		return len(session.fields.with(Fields{r.store.format.OwnKey: ""})) > 0
+	})
+	if login != nil || session == nil {
 		return false, nil
 	}
 	err := r.store.refresh(ctx, session)

@@ -22,8 +22,8 @@ import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
 from contract import (  # noqa: E402
-    bearer, browsers, declarations, full_disk, history, impersonation, lifetimes, logins, pairs,
-    passive, phones, server_version, unknown_logins, updates)
+    bearer, browsers, declarations, earlier_logins, full_disk, history, impersonation, lifetimes,
+    logins, pairs, passive, phones, server_version, unknown_logins, updates)
 from recorded import logins as recorded, recording  # noqa: E402
 from walks import suite  # noqa: E402
 
@@ -89,6 +89,10 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
         if "package" in about:
             found[prefix + "ServerVersion"] = server_version.ServerVersion, ours | store
             found[prefix + "UnknownLogins"] = unknown_logins.UnknownLogins, ours | store
+        if about.get("takeover", True) and "package" in about:
+            found[prefix + "MigratedLogins"] = earlier_logins.MigratedLogins, ours | store
+        if prefix and folder.name != "spring":  # Spring's store always knows the user
+            found["DropInAdoptedLogins"] = earlier_logins.AdoptedLogins, ours | store
     if about.get("bearer"):
         for base in (bearer.Bearer, *[bearer.BearerBrowsers, bearer.BearerPairs] * matrix.IS_FULL):
             found[base.__name__] = base, ours | {"kind": "managed"}

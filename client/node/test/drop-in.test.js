@@ -299,7 +299,7 @@ test('reload lets a socket write to the current login', async (t) => {
 
 /** Starts a Fastify site that runs whichever page function a test browser passes. */
 async function fastifySite(t, store, maxAge = 60000) {
-  const [app, pages] = [require('fastify')(), []];
+  const [app, pages] = [require('fastify')({ trustProxy: true }), []];
   app.register(require('@fastify/cookie'));
   app.register(require('@fastify/session'),
     { store, secret: 's'.repeat(32), cookie: { secure: false, maxAge } });
@@ -311,7 +311,7 @@ async function fastifySite(t, store, maxAge = 60000) {
     async run(page) {
       const body = JSON.stringify({ page: pages.push(page) - 1 });
       const response = await fetch(url, { method: 'POST', body,
-        headers: { cookie: this.cookie, 'content-type': 'application/json' } });
+        headers: { cookie: this.cookie, 'content-type': 'application/json', ...this.headers } });
       const sent = this.cookie;
       this.cookie = response.headers.get('set-cookie')?.split(';')[0] ?? sent;
       const change = this.cookie.endsWith('=') ? 'deleted' : this.cookie !== sent;
@@ -423,6 +423,35 @@ test('SESSION.READ does not reveal the id of a Fastify session', async (t) => {
   const [{ handle }] = await store.devices('ana');
   const reply = String(await client.sendCommand(['SESSION.READ', 'shop', 'ana', handle]));
   assert.ok(id && reply.includes('userId') && !reply.includes(id), reply);
+});
+
+test('Fastify: an earlier login gets its user, and its address behind a proxy', async (t) => {
+  const client = await connect(t);
+  const store = dropIn(client, { user, takeOver: { since: 1 } });
+  const browser = await fastifySite(t, store);
+  const earlier = dropIn(client);
+  const oldBrowser = await fastifySite(t, earlier);
+  for (const name of ['ana', 'bob']) {
+    const old = oldBrowser();
+    await old.run(set('userId', name));
+    if (name === 'bob') { // His session is still in a plain key.
+      const [id] = (await old.run(({ session }) => session.sessionStoreId))[2];
+      await client.set(`sess:${id}`, JSON.stringify(await earlier.get(id)));
+      await earlier.destroy(id);
+    }
+    const now = Object.assign(browser(old.cookie),
+      { headers: { 'user-agent': 'Tablet', 'x-forwarded-for': '203.0.113.5' } });
+    assert.deepEqual((await now.run(data))[2], [{ userId: name }]);
+    assert.deepEqual((await store.devices(name)).map(({ agent, ip }) => [agent, ip]),
+      [['Tablet', '203.0.113.5']]);
+  }
+});
+
+test("DropInStore: a page that reads another's earlier login is not her device", async (t) => {
+  const { client, store, after } = await site(t, { Store: DropInStore, user });
+  await dropIn(client).set(LONG_ID, { userId: 'ana' });
+  await after(() => store.get(LONG_ID));
+  assert.deepEqual((await store.devices('ana')).map(({ meta }) => meta), [{}]);
 });
 
 test('Fastify merges concurrent saves and lists devices under strict-login', async (t) => {

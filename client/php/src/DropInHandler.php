@@ -293,13 +293,19 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     public function endOtherDevices(?string $reason = null): int
     {
         $id = $this->request()->resolve(session_id());
-        return $this->deviceCalls()->revokeOthers($this->named(), $id, $reason ?? Users::OTHERS_ENDED);
+        $count = $this->deviceCalls()->revokeOthers($this->named(), $id, $reason ?? Users::OTHERS_ENDED);
+        $this->deviceCalls()->checkLoginIsKnown($this->named());
+        return $count;
     }
 
     /** Logs the user out everywhere, and returns the number of ended sessions. */
     public function endAllDevices(string|int|null $user = null, ?string $reason = null): int
     {
-        return $this->deviceCalls()->revoke($this->named($user), ['ALL'], $reason ?? Users::ALL_ENDED);
+        $count = $this->deviceCalls()->revoke($this->named($user), ['ALL'], $reason ?? Users::ALL_ENDED);
+        if ((string) $user === '') {
+            $this->deviceCalls()->checkLoginIsKnown($this->named());
+        }
+        return $count;
     }
 
     /**

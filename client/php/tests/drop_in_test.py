@@ -7,7 +7,7 @@ import subprocess
 import typing
 import unittest
 
-from pages import PHP, ROOT, Browser, Pages, named
+from pages import PHP, ROOT, Browser, Pages, named, owners
 
 SETUP = """
 function store($namespace = 'shop', ...$options) {
@@ -40,6 +40,20 @@ class DropInTest(Pages):
         devices = self.page("return store()->devices('ana');")
         ended = self.page("store()->endAllDevices('ana'); return store()->endedDevices('ana');")
         self.assertEqual([each["addresses"][0]["address"] for each in devices + ended], ["::1"] * 2)
+
+    def test_earlier_login_is_found_in_an_object_but_a_visitors_objects_wake_once(self) -> None:
+        classes = """class Person { public $id = 'ana'; }
+                     class Model { public $id = 'bob'; function __wakeup() { $GLOBALS['w']++; } }
+                     $GLOBALS['w'] = 0;"""
+        later = "begin(user: fn ($data) => ($data['me'] ?? null)?->id); return $GLOBALS['w'];"
+        for data, user, wakeups in (("'me' => new Person(), 'cart' => new Model()", "ana", 1),
+                                    ("'me' => new Model()", "bob", 2),
+                                    ("'cart' => new Model()", "", 1)):
+            with self.subTest(data):
+                self.setUp()
+                self.page(f"{classes} begin(user: null); $_SESSION = [{data}];")
+                self.assertEqual(self.page(classes + later), wakeups)
+                self.assertEqual(owners(self.place), [(user, "")])
 
     def script(self, code: str) -> typing.Any:
         """Runs PHP code on the command line, and returns its result."""
@@ -242,7 +256,9 @@ class DropInTest(Pages):
         self.assertEqual(([each["reason"] for each in ended], self.id()), (["logout"], before))
         self.assertEqual((self.stored()["user"], self.session()), (b"7", {"user": 7, "cart": 1}))
 
-    def test_session_user_is_updated_only_when_the_user_key_changes(self):
+    def test_session_that_has_had_a_logout_gets_its_user_only_from_a_login(self):
+        self.page(LOGIN)
+        self.page("begin(); $_SESSION = ['cart' => 0];")
         self.page("begin(user: null); $_SESSION['user'] = 'ana';")
         self.page("begin(); $_SESSION['cart'] = 1;")
         self.assertEqual(self.stored()["user"], b"")

@@ -4,7 +4,7 @@ revocation, unless that request made it."""
 
 import contextlib
 import contextvars
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from ._clock import Age, monotonic
 
@@ -31,6 +31,10 @@ class Context:
 
     def elapsed_s(self) -> float:
         return monotonic() - self._began
+
+    def device_meta(self, cookie: str) -> Mapping[str, str]:
+        """Describes the device that has sent `cookie`, where the session has not been told."""
+        return {}
 
     def restart(self, user: str | None, at: float | None = None) -> None:
         """Exempts the user's login from the revocations before `at`, which defaults to now."""

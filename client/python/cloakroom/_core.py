@@ -11,7 +11,7 @@ lost replies, and Record writes the data.
 
 import contextlib
 import enum
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from datetime import datetime
 
 from ._codec import Data
@@ -54,6 +54,9 @@ class RequestSession(Reader, Impersonation):
         Record.__init__(self, store, lifetime, reads_prolong)
         self.context = context or Context()
         self._take_over = take_over
+
+    def meta_for_migration(self, cookie: str) -> Mapping[str, str]:
+        return self.meta or self.context.device_meta(cookie)
 
     def fork(self) -> None:
         """Detaches from the stored session, so that the next commit saves a copy as a new one."""

@@ -72,7 +72,7 @@ class Migration(Record):
 
     def __init__(self, request: Record, take_over: TakeOver, token: str) -> None:
         super().__init__(request.store, request._lifetime_of, request._reads_prolong)
-        self.meta = request.meta
+        self._request = request
         self._take_over = take_over
         self._cookie = token
         self._login_meta: dict[str, str] = {}
@@ -141,6 +141,7 @@ class Migration(Record):
         self.token = self._cookie
         self.user = found.user_in_data
         self._saved = found
+        self.meta = self._request.meta_for_migration(self._cookie)
         # Date the login at the switch, so that any revocation since then refuses it.
         since_ms = round(self._take_over.since.timestamp() * 1000) if self.user else None
         yield from send("SESSION.PUT", self.store.namespace, self.token, self.user, "NX",

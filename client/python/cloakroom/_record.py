@@ -87,6 +87,9 @@ class Record:
         self.activity = ORDINARY
         self.due_within_s = None
 
+    def meta_for_migration(self, cookie: str) -> Mapping[str, str]:
+        return self.meta
+
     def stored(self) -> Data:
         """Returns the data without this request's unsaved changes."""
         return self.store.data(self._saved.fields, self.shown_user)

@@ -11,8 +11,6 @@ class UnknownLogins(StoreCase):
     """Spring's calls need a user's name, so most of these do not apply to it."""
 
     def test_call_fails_and_names_the_option_if_the_session_has_data_but_no_user(self) -> None:
-        if self.store == "php drop-in":
-            self.skipTest("PHP's drop-in handler checks only that it has the option")
         # Spring's endAllDevices always names its user, as a visitor's password reset does.
         for path in ("/end-others",) if self.folder.name == "spring" else CALLS:
             with self.subTest(path):

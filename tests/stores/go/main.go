@@ -28,6 +28,7 @@ var (
 	isOurs        = mode != "plain" && mode != "usual"
 	isRolling     = os.Getenv("STORE_ROLLING") == "1"
 	hasLabels     = os.Getenv("STORE_LABEL") == "1"
+	knowsNoUsers  = os.Getenv("STORE_NO_USER") == "1"
 	secret        = []byte("only for tests, and 32 long.....")
 	errNotOffered = errors.New("the library has no such call")
 )

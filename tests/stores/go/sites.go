@@ -32,6 +32,9 @@ func isPassive(r *http.Request) bool {
 }
 
 func dropInOptions() cloakroom.DropInOptions {
+	if knowsNoUsers {
+		return cloakroom.DropInOptions{Namespace: namespace}
+	}
 	return cloakroom.DropInOptions{
 		Namespace:       namespace,
 		UserKey:         "user",

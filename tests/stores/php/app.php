@@ -48,6 +48,7 @@ if ($mode === 'plain' || $mode === 'usual') {
     $arguments = [connect($client, $port), getenv('STORE_NAMESPACE'), 'user', $takeover];
     $arguments['impersonator'] = 'impersonator';
     $arguments['label'] = getenv('STORE_LABEL') ? static fn (array $data) => "$data[user]@Example.org" : null;
+    $arguments = getenv('STORE_NO_USER') ? array_slice($arguments, 0, 2) : $arguments;
     $store = getenv('STORE_KIND') === 'drop-in'
         ? new Cloakroom\DropInHandler(...$arguments)
         : new Cloakroom\SessionHandler(...$arguments, secret: 'only for tests');

@@ -80,7 +80,7 @@ async function create(session, target) {
  * @param {Session} session @param {NewSession & {actingAs?: string}} target @param {number} authAt
  */
 async function takeOver(session, target, authAt) {
-  const meta = metaOption({}, { [ACTING_AS]: target.actingAs || undefined });
+  const meta = metaOption(session.meta(), { [ACTING_AS]: target.actingAs || undefined });
   try {
     await storeNew(session, target, ['AUTHAT', authAt, ...meta]);
     await fitLifetime(session);

@@ -4,13 +4,14 @@
 const { monotonicNow } = require('../clock');
 const { NEWEST, UNDO, WHOLE, changeOptions, changedNames, encode } = require('../core/fields');
 const { Impersonator } = require('../core/impersonator');
-const { ACTING_AS, LABEL, labelFinder, metaOption } = require('../core/meta');
-const { runningScope } = require('../core/scope');
+const { LABEL, labelFinder } = require('../core/meta');
 const { Sessions } = require('../core/sessions');
 const { callUser, keysOfOtherUser, userFinder } = require('../core/users');
+const { defaultMeta } = require('../express/data');
 const { OldKeys } = require('../express/old-keys');
 const { tokenOf } = require('../ids');
 const { counted, option } = require('../link');
+const { metaOfEarlierLogin } = require('./earlier-logins');
 
 /** @import * as api from '../../index' */
 /** @import { Fields } from '../core/fields' */
@@ -36,6 +37,7 @@ const { counted, option } = require('../link');
  * @property {boolean} [isManaged] whether the session comes from the managed store, which omits
  *   `cookie.expires`
  * @property {boolean} [isNew] whether the caller created the session, so no browser has its id yet
+ * @property {boolean} [lacksMeta] whether the login was just migrated or adopted
  * @property {boolean} [isRevoked] whether the caller has revoked the session
  */
 
@@ -113,6 +115,7 @@ class Records {
     this.hasUser = options.user !== undefined;
     this.hasLabel = options.label !== undefined;
     this.labelOf = labelFinder(options);
+    this.metaOf = options.meta ?? defaultMeta;
     this.impersonator = new Impersonator(options.impersonator);
     /** Whether saving a session sets its TTL from the cookie's `expires`. */
     this.followsCookie = typeof options.ttl !== 'function';
@@ -195,10 +198,13 @@ class Records {
 
   /** Returns the session's user, or an empty string if it is anonymous. @param {Fields} fields */
   async userOf(fields) {
+    return this.hasUser && fields.size ? this.userIn(await this.decode(fields)) : '';
+  }
+
+  /** Returns the same for a decoded session. @param {any} session */
+  userIn(session) {
     const find = this.#options.user;
-    if (!find || !fields.size) return '';
-    const session = await this.decode(fields);
-    const user = callUser(find, session) ?? '';
+    const user = (find && callUser(find, session)) ?? '';
     if (typeof user === 'string' || Number.isSafeInteger(user)) return String(user);
     throw new TypeError(`\`user\` must give a string, an integer or null, not this ${typeof user}`);
   }
@@ -226,15 +232,14 @@ class Records {
     const hadKey = await oldKeys.move(id, async (data) => {
       const identity = this.impersonator.identify(await this.userOf(this.encode(data, id)), data);
       this.impersonator.correct(data, identity);
-      const { user, actingAs } = identity;
-      const label = user && !actingAs ? await this.labelOf(data, runningScope()?.req) : '';
-      return [...userOption(user), 'AUTHAT', oldKeys.since,
-        ...metaOption({}, { [ACTING_AS]: actingAs || undefined, [LABEL]: label || undefined }),
+      return [...userOption(identity.user), 'AUTHAT', oldKeys.since,
+        ...await metaOfEarlierLogin(this, id, data, identity),
         ...changesTo(emptyRead(id), this.encode(data, id))];
     }, (args) => this.#move(oldKeys, id, args));
     // Reread the session even if it had no connect-redis key: another worker may have migrated it.
     const moved = await this.find(id);
     if (hadKey && !moved.handle) await oldKeys.delete(id);
+    moved.lacksMeta = hadKey && moved.user !== '';
     return moved;
   }
 
@@ -267,6 +272,14 @@ class Records {
     const args = ['IDLE', idle, ...options, ...option('SEEN', seen)];
     const reply = await this.sessions.onId('SAVE', keyOf(id), args, login);
     return reply?.[1];
+  }
+
+  /**
+   * Sends SESSION.SAVE for a snapshot's session, and leaves its data and its idle timeout alone.
+   * @param {Read} read @param {Arg[]} options
+   */
+  async amend({ id, handle }, options) {
+    await this.sessions.onId('SAVE', keyOf(id), ['IFHANDLE', String(handle), ...options]);
   }
 
   /** Replaces a session's id, without a grace period. @param {string} id @param {string} newId */

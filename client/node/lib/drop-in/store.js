@@ -9,11 +9,12 @@ const { withChanges } = require('../core/fields');
 const { Reason, reasonIn } = require('../core/reasons');
 const { beginLogin, runningScope } = require('../core/scope');
 const { showChanges, updateAll } = require('../core/update-all');
-const { RESERVED_KEYS, defaultMeta, withExpiry } = require('../express/data');
+const { RESERVED_KEYS, withExpiry } = require('../express/data');
 const {
   hasStayedPassive, isMarked, markPassive, rememberExpiry, seemsPassive, unmark,
 } = require('../express/passive');
 const { DISK_FULL, hasCode, record, text, unless } = require('../link');
+const { adopt, completeMeta } = require('./earlier-logins');
 const { checkFastifySession } = require('./fastify-session');
 const { settleOnFullDisk } = require('./full-disk');
 const { keepAlive } = require('./keep-alive');
@@ -84,9 +85,15 @@ class DropInStore extends Store {
     const req = runningScope()?.req;
     const getting = async () => {
       if (this.#writing.has(id)) await this.#writing.get(id);
-      const read = await this.#records.load(id);
+      let read = await this.#records.load(id);
       if (!read.handle) return null;
-      const session = await this.#records.decode(read.fields);
+      let session = await this.#records.decode(read.fields);
+      if (this.#records.hasUser && !read.user && await adopt(this.#records, read, session)) {
+        read = await this.#records.find(id);
+        if (!read.handle) return null;
+        read.lacksMeta = read.user !== '';
+        session = await this.#records.decode(read.fields);
+      }
       complete(session, read);
       if (this.#records.impersonator.isFalse(session, read.user)) {
         await this.#records.destroy(id, Reason.FALSE_IMPERSONATOR);
@@ -154,6 +161,9 @@ class DropInStore extends Store {
       if (this.#writing.has(id)) await this.#writing.get(id);
       let read = request.baseOf(id, source);
       if (!read) read = await this.#records.load(id);
+      if (read.lacksMeta && session?.req?.headers) {
+        await completeMeta(this.#records, read, session, session.req);
+      }
       const isQuiet = idle === read.idle && monotonicNow() < Number(read.quietUntil);
       if (!read.handle || isQuiet) return null;
       read.idle = undefined;
@@ -423,12 +433,13 @@ class DropInStore extends Store {
     }
     unmark(req);
     const fields = this.#records.encode(session, id);
-    const meta = () => (req ? (this.#options.meta ?? defaultMeta)(req) : {});
+    const meta = () => (req ? this.#records.metaOf(req) : {});
     const findLabel = () => this.#records.labelOf(session, req);
     const write = { session, fields, idle, meta, findLabel, isOwn, isCopy, restarts: false };
     if (source && source.id !== id) request.rememberSource(source);
     return this.#inTurn(id, async () => {
       const read = request.baseOf(id, source);
+      if (read?.lacksMeta && req) await completeMeta(this.#records, read, session, req);
       const saved = await send(request, read, write).catch((error) => {
         if (!hasCode(error, DISK_FULL)) throw error;
         return settleOnFullDisk(request, id, read, write, error);

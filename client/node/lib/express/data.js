@@ -1,5 +1,6 @@
-// Interprets express-session's data, mainly the cookie's lifetime.
+// Interprets express-session's data, mainly the cookie's lifetime, and describes its requests.
 'use strict';
+const { runningScope } = require('../core/scope');
 
 /** @import { Data } from '../core/fields' */
 
@@ -64,6 +65,30 @@ const defaultMeta = (req) => ({
   ip: req.ip ?? req.socket?.remoteAddress,
 });
 
+/**
+ * Returns Node's running request if it has brought this session id. A page may also read the
+ * sessions of other browsers.
+ * @param {string} id
+ */
+function presentingRequest(id) {
+  const req = runningScope()?.req;
+  const isOwn = req?.sessionID === id || req?.headers.cookie?.includes(encodeURIComponent(id));
+  return isOwn ? req : undefined;
+}
+
+/**
+ * Describes the device before its request has a session. The application's `meta` may fail then.
+ * @param {(req: any) => import('../../core').Meta} meta @param {any} [req]
+ */
+function earlyMeta(meta, req) {
+  try {
+    return req ? meta(req) : {};
+  } catch {
+    return {};
+  }
+}
+
 module.exports = {
-  RESERVED_KEYS, defaultMeta, hasChanges, isEmpty, isExpired, secondsOf, snapshot, withExpiry,
+  RESERVED_KEYS, defaultMeta, earlyMeta, hasChanges, isEmpty, isExpired, presentingRequest,
+  secondsOf, snapshot, withExpiry,
 };

@@ -3,7 +3,7 @@
 const { takeOver } = require('../core/create');
 const { hideFalseUser } = require('../core/users');
 const { isOwnId } = require('../ids');
-const { isExpired, snapshot } = require('./data');
+const { earlyMeta, isExpired, presentingRequest, snapshot } = require('./data');
 const { endFalseImpersonation } = require('./save');
 
 /** @import { Session } from '../core/session' */
@@ -84,7 +84,8 @@ class Reader {
       return { data, ...identity };
     };
     const hadKey = await oldKeys.move(id, convert, async ({ data, user, actingAs }) => {
-      const moving = Object.assign(this.#sessions.blank(), { data });
+      const meta = () => (user ? earlyMeta(this.#site.meta, presentingRequest(id)) : {});
+      const moving = Object.assign(this.#sessions.blank(), { data, meta });
       if (!isExpired(data)) await takeOver(moving, { user, id, actingAs }, oldKeys.since);
     });
     // Reread the session even if it had no connect-redis key: another worker may have migrated it.

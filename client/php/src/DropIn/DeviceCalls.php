@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\DropIn;
 
 use Cloakroom\Internal\Changes;
+use Cloakroom\Internal\UnknownLogin;
 use Cloakroom\Internal\Update;
 use Cloakroom\Symfony\Bags;
 
@@ -68,6 +69,24 @@ final class DeviceCalls
             $storedId = $this->records->storedId($current->id ?? $id);
             return $this->records->users()->revokeOthers($user, $current?->handle, $storedId, $reason);
         });
+    }
+
+    /**
+     * Throws if the request's stored session has data but no user. A revocation has then missed any login in it, and in
+     * the sessions of the other devices.
+     *
+     * @param string $user whom `$_SESSION` names by now
+     */
+    public function checkLoginIsKnown(string $user): void
+    {
+        $read = $this->request->readOf($this->request->resolve(session_id()));
+        if ($read?->handle === null || $read->user !== '' || !UnknownLogin::mayBeIn($read->fields)) {
+            return;
+        }
+        $isLoggingIn = $user !== '' && $user !== $this->records->userOf($read->fields);
+        if (!$isLoggingIn && $this->records->refresh($read)) {
+            throw UnknownLogin::error();
+        }
     }
 
     /** Runs a revocation, and records which of the request's own sessions it has ended. */

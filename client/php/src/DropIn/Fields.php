@@ -121,11 +121,14 @@ final class Fields
      * Decodes fields into session data.
      *
      * @param array<string> $fields
+     * @param list<string>|true $classes the objects of other classes stay incomplete
      * @return array<mixed> the session data, structured like `$_SESSION`
      */
-    public static function data(array $fields): array
+    public static function data(array $fields, array|bool $classes = true): array
     {
-        return self::joined((new Codec())->decode(self::ofKeys($fields)), $fields);
+        $decode = static fn (string $value): mixed => @unserialize($value, ['allowed_classes' => $classes]);
+        $values = self::ofKeys($fields);
+        return self::joined($classes === true ? (new Codec())->decode($values) : array_map($decode, $values), $fields);
     }
 
     /**

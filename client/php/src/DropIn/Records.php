@@ -38,10 +38,13 @@ final class Records
         return $seconds > 0 ? min($seconds, self::MAX_SECONDS) : 1440;
     }
 
-    /** Reads a session, first migrating it from its phpredis key if necessary. */
+    /** Reads a session, first migrating it from its phpredis key or recording its user if necessary. */
     public function load(#[\SensitiveParameter] string $id): Read
     {
         $read = $this->find($id);
+        if ($read->user === '' && $read->link === null && $this->mayNameUser($read->fields)) {
+            return (new Adoption($this, $read))->run();
+        }
         if ($read->handle !== null || $this->oldKeys === null) {
             return $read;
         }
@@ -70,6 +73,16 @@ final class Records
     ): ?string {
         $args = ['IDLE', $idle ?? self::lifetime(), ...$options, ...($seen === null ? [] : ['SEEN', $seen])];
         return $this->call('SESSION.SAVE', $this->storedId($id), $args)[1] ?? null;
+    }
+
+    /**
+     * Like save(), for the session that was read. It keeps its idle timeout.
+     *
+     * @param list<string|int> $options
+     */
+    public function amend(Read $read, array $options): void
+    {
+        $this->call('SESSION.SAVE', $this->storedId($read->id), ['IFHANDLE', $read->handle, ...$options]);
     }
 
     /**
@@ -232,6 +245,12 @@ final class Records
     public function users(): Users
     {
         return new Users($this->connection, $this->namespace);
+    }
+
+    /** @param array<string> $fields */
+    private function mayNameUser(array $fields): bool
+    {
+        return \is_string($this->user) ? isset($fields[$this->user]) : $this->user !== null && $fields;
     }
 
     /**

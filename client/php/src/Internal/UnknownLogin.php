@@ -9,8 +9,9 @@ use Cloakroom\StoreException;
 /** @internal A login that the store does not recognize, and that the calls for all or all other devices would miss. */
 final class UnknownLogin
 {
-    /** The keys that the store, Laravel and Symfony keep for any visitor. */
-    private const HOUSEKEEPING = '~^(_cloakroom_.*|_token|_flash|_previous|_sf2_meta|_sf2_attributes/_csrf/.*)$~';
+    /** The keys that the store, Laravel and Symfony keep for any visitor. `_cloakroom_text` holds data. */
+    private const HOUSEKEEPING
+        = '~^(_cloakroom_(?!text$).*|_token|_flash|_previous|_sf2_meta|_sf2_attributes/_csrf/.*)$~';
 
     /** @param array<string> $fields those of a stored session without a user */
     public static function mayBeIn(array $fields): bool

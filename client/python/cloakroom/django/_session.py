@@ -20,7 +20,7 @@ from .._checker import Audit
 from .._codec import Data
 from .._context import Context, shared
 from .._core import RequestSession
-from .._devices import Devices, device_meta
+from .._devices import Devices
 from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit
 from .._history import PASSWORD_CHANGED, REPLACED_BY_LOGIN
 from .._impersonation import WatchesImpersonator
@@ -35,7 +35,7 @@ from ._data import native, refresh, usual_lifetime
 from ._login import ENDED_MESSAGE, REFUSALS, Logins
 from ._old import EXPIRY, storable
 from ._requests import header_finder
-from ._settings import configured, device_settings, option
+from ._settings import configured, device_settings, meta_of, option
 from ._visit import RequestState
 
 _WHY_FLUSHED = {LOGIN: REPLACED_BY_LOGIN, GET_USER: PASSWORD_CHANGED}
@@ -307,8 +307,7 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
                               take_over=take_over, context=shared() or Context())
 
     def _record_meta(self, request: Any) -> None:
-        meta = option("META")
-        self._core.meta = meta(request) if meta else device_meta(request.META)
+        self._core.meta = meta_of(request)
 
     def _leaves_cookie(self) -> bool:
         """Whether the browser's cookie must stay as it is, because it may be a newer one."""

@@ -22,7 +22,7 @@ from .._bearer import checked
 from .._binding import DeviceOptions, device_options
 from .._calls import Cloakroom
 from .._codec import Codec, Data, plain_json
-from .._devices import Devices
+from .._devices import Devices, device_meta
 from .._errors import log
 from .._history import checked_label
 from .._impersonation import checked_key
@@ -48,6 +48,12 @@ _KEYS = TokenForm(string.ascii_lowercase + string.digits, 32)
 
 def option(name: str) -> Any:
     return getattr(settings, "CLOAKROOM", {}).get(name, _DEFAULTS[name])
+
+
+def meta_of(request: Any) -> dict[str, str]:
+    describe = option("META")
+    meta: dict[str, str] = describe(request) if describe else device_meta(request.META)
+    return meta
 
 
 def is_engine() -> bool:

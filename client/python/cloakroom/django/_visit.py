@@ -11,11 +11,14 @@ import threading
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from django.conf import settings
 from django.contrib import auth
 from django.core.exceptions import FieldDoesNotExist, ImproperlyConfigured
 
 from .._clock import monotonic
 from .._context import Context, shared
+from .._errors import warn
+from ._settings import meta_of
 
 _HASHES_MAX = 32  # Limits what a request remembers if it lists many users.
 
@@ -31,11 +34,24 @@ class RequestState(Context):
     valid_passwords: Mapping[str, float] = {}
     awaits_save = False  # Whether only the save can tell that the request is not passive.
     timer: threading.Timer | None = None  # Extends the session if such a request is slow.
+    _has_asked_meta = False
 
     def __getstate__(self) -> dict[str, Any]:
         """Copies and pickles of a session contain neither the request nor a hash."""
         return {key: value for key, value in vars(self).items()
                 if key not in ("request", "hashes", "timer")}
+
+    def device_meta(self, cookie: str) -> Mapping[str, str]:
+        """Asks META only once, because it may read the session that is about to migrate."""
+        cookies = self.request.COOKIES if self.request else {}
+        if self._has_asked_meta or cookies.get(settings.SESSION_COOKIE_NAME) != cookie:
+            return {}
+        self._has_asked_meta = True
+        try:
+            return meta_of(self.request)
+        except Exception as error:  # It may need what later middleware adds to the request.
+            warn("A session migrates without the details of its device", error)
+            return {}
 
     def fetched_at(self, encoded: object) -> float:
         """Compares by identity, because a later query for the same hash does not make it newer."""
