@@ -25,7 +25,7 @@ from contract import (  # noqa: E402
     bearer, browsers, declarations, earlier_logins, full_disk, history, impersonation, lifetimes,
     logins, pairs, passive, phones, server_version, unknown_logins, updates)
 from recorded import logins as recorded, recording  # noqa: E402
-from walks import suite  # noqa: E402
+from walks import planted, suite  # noqa: E402
 
 PAGE = servers.ROOT / "docs" / "clients.md"
 IS_OTHER_PLATFORM = bool(os.environ.keys() & {"CLOAKROOM_PYTHON", "CLOAKROOM_SYSTEM"})
@@ -100,6 +100,8 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
         # The release's jar is slow to build.
         left_out = [suite.Walks.test_walks_with_a_worker_of_the_last_release.__name__] * (
             "hosted" in about and not matrix.IS_FULL)
+        if folder.name != planted.STORE:
+            left_out.append(suite.Walks.test_planted_faults_are_found.__name__)
         found["Walks"] = suite.Walks, ours | dict.fromkeys(left_out)
         found["FullDiskSite"] = full_disk.FullDiskSite, ours | {"kind": "managed"}
     if folder.name == "recipe":

@@ -20,6 +20,8 @@ from resp import Connection, encode
 GREETINGS = (b"HELLO", b"CLIENT", b"SELECT", b"INFO", b"PING", b"ECHO", b"QUIT")
 TOKEN = re.compile(rb"[\w,-]{22,}")
 RESET = b""  # in place of a reply: the connection is reset, as when its server is killed
+Words = list[bytes]
+Send = Callable[[Words], bytes]  # sends a command to the store, and returns its reply
 
 
 class Fault(enum.Enum):
@@ -84,6 +86,7 @@ class Tap(socketserver.ThreadingTCPServer):
         self.account = account  # the name and password with which the proxy authenticates
         self.port = self.server_address[1]
         self.hook: Callable[[bytes], bytes | None] | None = None
+        self.change: Callable[[Words, Send], bytes | None] | None = None
         self.plan: Plan | None = None
         self.last: dict[bytes, list[bytes]] = {}  # the latest command of each name
         self.tokens: list[bytes] = []  # those that commands have named
@@ -112,9 +115,9 @@ class Tap(socketserver.ThreadingTCPServer):
                 if reply == RESET:
                     request.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
                     return request.close()
+                send = functools.partial(self._send, store)
                 if reply is None:
-                    store.send_bytes(encode(words))
-                    reply = store.read_raw()
+                    reply = (self.change and self.change(words, send)) or send(words)
                 if self.exchanges is not None and name not in GREETINGS:
                     self.exchanges.append(Exchange(words, reply, client.has_input()))
                 if plan:
@@ -124,6 +127,10 @@ class Tap(socketserver.ThreadingTCPServer):
                     client.send_spoiled(reply, plan)
                 else:
                     client.send_bytes(reply)
+
+    def _send(self, store: Connection, words: Words) -> bytes:
+        store.send_bytes(encode(words))
+        return store.read_raw()
 
     def _connect(self, port: int) -> Connection:
         store = Connection(port)
@@ -179,6 +186,15 @@ class Tap(socketserver.ThreadingTCPServer):
             yield
         finally:
             self.hook = None
+
+    @contextlib.contextmanager
+    def changing(self, change: Callable[[Words, Send], bytes | None]) -> Iterator[None]:
+        """Meanwhile `change` may answer a command, and send others in its place."""
+        self.change = change
+        try:
+            yield
+        finally:
+            self.change = None
 
     @contextlib.contextmanager
     def spoiling(self, fault: Fault, spared: int, delay: float) -> Iterator[Plan]:

@@ -14,6 +14,10 @@ WALKS = [
     "laptop remember; steal remember; restart laptop; wait 2700; laptop logout",
     "laptop remember; steal remember; send a thief view; hold a; laptop logout",
     "send a laptop remember; hold a; revoke",
+    # That holds too once the framework may reject the cookie.
+    "laptop remember; phone login; phone logout; steal all; laptop logout",
+    "laptop remember; laptop password; steal all; laptop logout",
+    "laptop remember; phone remember; rehash; phone login; phone end-all",
     # One browser is one device.
     f"{_TABS}; deliver a; laptop view; steal remember; laptop logout",
     "laptop remember; restart laptop; wait 2700; laptop remember",
@@ -25,6 +29,7 @@ WALKS = [
     "laptop save; " + _DOUBLE_CLICK.format("login", "discard", "deliver"),
     # A request that left before the new cookie arrived does not replace it.
     "laptop login; send a laptop private; laptop password",
+    "laptop login; send a laptop private; laptop factor",
     "laptop login; send a laptop private; laptop renew",
     "laptop save; send a laptop poll; laptop login",
     "laptop save; send a laptop save; hold a; laptop login",
@@ -55,6 +60,7 @@ WALKS = [
     # Another service resets the password, and the page then logs the user in.
     "phone login; laptop reset",
     # The thief gains no second factor.
+    "laptop login; steal all; laptop factor",
     "laptop login; steal all; send a laptop factor; hold a; thief renew",
     "laptop remember; steal all; restart laptop; wait 2700; thief view; laptop factor",
     "laptop save; steal all; laptop login; laptop factor; thief login",

@@ -17,7 +17,8 @@ from contract.differences import TWO_DEVICES
 from matrix import IS_FULL
 from places import HEAD_STARTS
 
-from . import devices, fixed, owner, steps
+from . import devices, fixed, owner, planted, steps
+from .excuses import Excuse, Excuses, too_wide
 from .history import History
 from .player import Player
 from .rules import Rules, Violation
@@ -87,12 +88,14 @@ class Walks(unittest.TestCase):
         player = Player(workers, stages, self.usual, self.server, self.clock, head_start)
         return player.play(steps.for_site(walk, self.remembers))
 
-    def judge(self, workers: list[App], walk: Walk, head_start: float) -> tuple[str, History]:
+    def judge(self, workers: list[App], walk: Walk, head_start: float,
+              excuses: Excuses | None = None) -> tuple[str, History]:
         """The kind of the first violation, if any, and the history up to it."""
         history, found = self.play(workers, walk, head_start), []
         play_usual = functools.partial(self.play, [self.usual], walk)
-        for check in (Rules(self.joins_duplicates).check, devices.check,
-                      lambda ours: owner.compare(ours, self.joins_duplicates, play_usual)):
+        for check in (Rules(self.joins_duplicates, excuses).check,
+                      lambda ours: devices.check(ours, excuses),
+                      lambda ours: owner.compare(ours, self.joins_duplicates, play_usual, excuses)):
             try:
                 check(history)
             except Violation as violation:
@@ -100,11 +103,11 @@ class Walks(unittest.TestCase):
         time, kind = min(found, default=(0, ""))
         return kind, history[:time + 1]
 
-    def violation(self, workers: list[App], walk: Walk) -> str:
+    def violation(self, workers: list[App], walk: Walk, excuses: Excuses | None = None) -> str:
         """Only a violation that recurs with each head start counts. So neither a revocation that
         a login just misses, nor a stalled machine, fails the test."""
         for head_start in HEAD_STARTS:
-            kind, _ = self.judge(workers, walk, head_start)
+            kind, _ = self.judge(workers, walk, head_start, excuses)
             if not kind:
                 break
         return kind
@@ -119,10 +122,13 @@ class Walks(unittest.TestCase):
                   + trace(self.judge(workers, short, HEAD_STARTS[1])[1]))
 
     def check(self, walks: dict[str, Walk]) -> None:
+        excuses = {name: Excuses() for name in walks}
         for name, walk in walks.items():
             with self.subTest(name):
-                if kind := self.violation([self.ours], walk):
+                if kind := self.violation([self.ours], walk, excuses[name]):
                     self.report([self.ours], walk, kind)
+        if not (ONLY_SEED or ONLY_WALK):
+            self.assertEqual(too_wide(list(excuses.values())), [])
 
     def test_site_works_with_both_stores(self) -> None:
         """The judges demand nothing of a site whose pages fail with both stores."""
@@ -157,6 +163,28 @@ class Walks(unittest.TestCase):
 
     def test_random_walks(self) -> None:
         self.check(random_walks(SEEDS))
+
+    def test_each_excuse_is_needed(self) -> None:
+        """Its store's walk fails without the excuse, and passes with it."""
+        for excuse in Excuse:
+            with self.subTest(excuse.name):
+                self.assertIn("walks", description(self.folder.parent / excuse.store))
+                if excuse.store != self.folder.name:
+                    continue
+                walk = steps.parse(excuse.walk)
+                self.assertTrue(any(self.judge([self.ours], walk, each, Excuses(excuse))[0]
+                                    for each in HEAD_STARTS),
+                                f"{excuse.store} no longer needs the excuse: {excuse.reason}")
+                if kind := self.violation([self.ours], walk):
+                    self.report([self.ours], walk, kind)
+
+    def test_planted_faults_are_found(self) -> None:
+        for fault in planted.FAULTS:
+            change = functools.partial(fault.change, kept=[])
+            with self.subTest(fault.change.__name__), self.ours.tap.changing(change):
+                self.assertIn(fault.walk, fixed.WALKS)
+                kind, history = self.judge([self.ours], steps.parse(fault.walk), HEAD_STARTS[0])
+                self.assertEqual(kind, fault.verdict, f"\n{trace(history)}")
 
     def test_walks_with_a_worker_of_the_last_release(self) -> None:
         """A walk need only pass if it does so with the release alone, also in its shortest form."""
