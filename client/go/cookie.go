@@ -17,6 +17,10 @@ const idSeparator = "~"
 
 var (
 	bearerHeader = regexp.MustCompile(`(?i)^Bearer(?: +(?:none|([\w-]{22,128}(?:~[\w-]{22,128})?)))? *$`)
+	// httpsProto and httpsForwarded match X-Forwarded-Proto and Forwarded if the first hop, which is
+	// the browser's, has used HTTPS.
+	httpsProto     = regexp.MustCompile(`(?i)^https\b`)
+	httpsForwarded = regexp.MustCompile(`(?i)^[^,]*\bproto="?https\b`)
 	// cacheOverride matches the headers that override Cache-Control in a CDN or a reverse proxy.
 	cacheOverride = regexp.MustCompile(`(?i)cdn-cache-control$|^surrogate-control$|^x-accel-expires$`)
 	// sharingDirective matches the parts of Cache-Control that let a shared cache keep a response.
@@ -116,6 +120,7 @@ func (s *Session) newCookie() *http.Cookie {
 	cookie := s.manager.options.Cookie
 	cookie.Value = s.newCookieValue()
 	cookie.Expires = time.Time{}
+	cookie.Secure = cookie.Secure || (!s.manager.options.InsecureCookie && isHTTPS(s.httpRequest))
 	l := s.lifetime()
 	switch {
 	case cookie.Value == "":
@@ -126,6 +131,15 @@ func (s *Session) newCookie() *http.Cookie {
 		cookie.MaxAge = 0
 	}
 	return &cookie
+}
+
+// isHTTPS reports whether the browser has sent a request over HTTPS. It trusts the headers of any
+// proxy, because a client that forges them only makes its own cookie Secure. An adapter for a
+// serverless platform has no connection, and may name the scheme in the URL.
+func isHTTPS(r *http.Request) bool {
+	return r.TLS != nil || r.URL.Scheme == "https" ||
+		httpsProto.MatchString(r.Header.Get("X-Forwarded-Proto")) ||
+		httpsForwarded.MatchString(r.Header.Get("Forwarded"))
 }
 
 // allowsSharedCaching reports whether the handler lets shared caches keep its response.

@@ -29,8 +29,12 @@ type Options struct {
 	Secret          []byte        // lets a login form that is sent twice make one device. Workers share it.
 	TakeOver        *TakeOver     // migrates sessions from the plain keys of a Redis store
 	// Cookie has the cookie's attributes. It is always HttpOnly. The defaults are the name "session",
-	// the path "/" and SameSite=Lax. Set Secure in production.
+	// the path "/" and SameSite=Lax. It is Secure if the request has come over HTTPS, which a proxy can
+	// report in X-Forwarded-Proto or Forwarded. With Cookie.Secure, it always is.
 	Cookie http.Cookie
+	// InsecureCookie leaves Secure to Cookie.Secure alone, for a site whose sessions must also work on
+	// its pages without HTTPS.
+	InsecureCookie bool
 	// Bearer also serves clients that are no browsers. They send "Authorization: Bearer ID", at
 	// first with the id "none", and get each new id in the response header Session-Token.
 	Bearer bool
