@@ -54,8 +54,9 @@ class Rotation(LaravelCase):
     def test_only_the_first_page_writes(self) -> None:
         self.page(self.LOGIN + CART)
         self.page(SEE, keys=BOTH)
+        config = json.dumps({"session.encrypt": True, "session.cloakroom.previous_url": False})
         with refusing(self.app, "ERR unexpected %s", "SET"):
-            self.assertEqual(self.page(SEE, keys=BOTH), ["ana", "shoes"])
+            self.assertEqual(self.page(SEE, keys=BOTH, config=config), ["ana", "shoes"])
         self.assertFalse(self.browser.got_cookie)
         self.assertEqual(self.page(SEE, keys=NEW), ["ana", "shoes"])
 

@@ -38,7 +38,8 @@ class RememberMe(RememberCase):
         self.assertEqual([self.listed()[name] for name in ("handle", "auth_at")],
                          [before["handle"], before["auth_at"]])
         old.other_cookies.clear()
-        self.assertEqual((self.page(WHO, old), self.stats()["live"]), (None, 1))
+        config = json.dumps({"session.cloakroom.previous_url": False})
+        self.assertEqual((self.page(WHO, old, config=config), self.stats()["live"]), (None, 1))
 
     def test_cookie_cannot_log_an_ended_device_in_again(self) -> None:
         for cap, code in ((0, "session()->endOtherDevices();"), (1, ""),
@@ -71,12 +72,13 @@ class RememberMe(RememberCase):
 
     def test_password_login_continues_the_device_and_ends_its_old_cookie(self) -> None:
         self.policy("max", 1, "on-limit", "reject")
+        config = json.dumps({"session.cloakroom.previous_url": False})
         for code in (self.REMEMBER, self.LOGIN):
             for before in ("", "session(['cart' => 3]);", WHO):
                 self.place.call("FLUSHALL")
                 self.page(self.REMEMBER, stolen := Browser(self.app))
                 handles, browser = self.handles(), restarted(stolen)
-                self.page(before, browser)
+                self.page(before, browser, config=config)
                 self.page(code, browser)
                 self.assertEqual(self.handles() == handles, "cart" not in before)
                 self.assertEqual([self.remembered(stolen), self.remembered(browser)],
