@@ -149,7 +149,7 @@ func (d *DropIn[K]) Save(ctx context.Context, id string, fields Fields, ttl time
 			return err
 		}
 	}
-	return request.save(ctx, id, fields, ttl)
+	return request.noteRefusal(request.save(ctx, id, fields, ttl))
 }
 
 // Destroy ends a session.

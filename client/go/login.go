@@ -25,7 +25,7 @@ func (s *Session) Login(ctx context.Context, user string) error {
 	label := s.manager.labelOf(ctx, user)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.logIn(ctx, &login{user: user, label: label, lifetime: s.manager.defaultLifetime()})
+	return s.noteRefusal(s.logIn(ctx, &login{user: user, label: label, lifetime: s.manager.defaultLifetime()}))
 }
 
 // LoginFor is like [Session.Login] with another lifetime, as for "remember me".
@@ -36,7 +36,7 @@ func (s *Session) LoginFor(ctx context.Context, user string, d time.Duration) er
 	label := s.manager.labelOf(ctx, user)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.logIn(ctx, &login{user: user, label: label, lifetime: lifetime{MaxAge: seconds(d), isPersistent: true}})
+	return s.noteRefusal(s.logIn(ctx, &login{user: user, label: label, lifetime: lifetime{MaxAge: seconds(d), isPersistent: true}}))
 }
 
 // Reauth logs the current user in again, and keeps the device, the values and the lifetime. Call it
@@ -51,7 +51,7 @@ func (s *Session) Reauth(ctx context.Context) error {
 	if s.isImpersonated() {
 		return s.actAs(ctx, s.actingAs) // The impersonator has proved nothing.
 	}
-	return s.logIn(ctx, &login{user: s.user, label: s.label, lifetime: s.lifetime(), isReauth: true})
+	return s.noteRefusal(s.logIn(ctx, &login{user: s.user, label: s.label, lifetime: s.lifetime(), isReauth: true}))
 }
 
 // login is a login that is being stored.

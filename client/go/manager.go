@@ -125,6 +125,7 @@ func From(ctx context.Context) *Session {
 func (m *Manager) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		session := &Session{requestState: m.newRequestState(r), manager: m, changes: Fields{}}
+		w = &refusalWriter{ResponseWriter: w, request: &session.requestState}
 		w.Header().Add("Vary", "Cookie")
 		if m.options.Bearer {
 			w.Header().Add("Vary", "Authorization")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
 	"regexp"
@@ -73,7 +72,7 @@ func (w *responseWriter) begin() error {
 // sendErrorPage replaces the handler's page. It carries the cookie too, because a login may have
 // replaced the id before the save failed.
 func (w *responseWriter) sendErrorPage() {
-	maps.DeleteFunc(w.Header(), func(name string, _ []string) bool { return pageHeader.MatchString(name) })
+	dropPageHeaders(w.Header())
 	w.session.addHeaders(w.ResponseWriter)
 	w.session.manager.options.ErrorFunc(w.ResponseWriter, w.request, w.saveErr)
 }

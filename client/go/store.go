@@ -82,6 +82,7 @@ type requestState struct {
 	began         time.Time            // when it has arrived, or has last called BeginLogin
 	hasBegunLogin bool                 // whether it has called BeginLogin
 	revokedAt     map[string]time.Time // by user: when it has ended all devices, or all others
+	isRefused     atomic.Bool          // whether the server has refused one of its logins
 }
 
 func (r *requestState) state() *requestState { return r }

@@ -14,6 +14,9 @@ export class CloakroomError extends Error {
    * The error code, such as `SESSLIMIT`, `BLOCKED`, `REVOKED`, `NOSESSION`, `NOLOGIN` or `NOCOOKIE`.
    */
   code: string;
+  /** 403 for a refused login. Frameworks use it as the status of their error page. */
+  status?: number;
+  statusCode?: number;
   /** The current version, for a `VERCONFLICT` error. */
   version?: number;
   /** For a `TAKEN` error: the unique field, and the id of the user who holds the value. */

@@ -182,6 +182,23 @@ class PageCase(unittest.TestCase):
                 self.assertCountEqual([device["meta"]["agent"] for device in json.loads(body)],
                                       re.findall("phone|laptop", comment))
         self.check_lifetimes("tablet.cookies")
+        self.block_users()
+        refused = self.visit("new", "/login", "--no-fail-with-body", "-w", " %{http_code}",
+                             "--json", json.dumps(ANA))
+        self.assertRegex(refused, " 403$", self.log())
+
+    def block_users(self):
+        with contextlib.closing(self.server.connect()) as client:
+            for session in client.call("SESSION.SCAN", "shop", "COUNT", 1000)[1]:
+                if user := dict(zip(session[::2], session[1::2]))[b"user"]:
+                    client.call("SESSION.BLOCK", "shop", user)
+
+    def check_refusal_in_browser(self, status=403, credentials=ANA):
+        self.submit("tablet", "password", **credentials)
+        self.block_users()
+        refused = self.submit("new", "password", "--no-fail-with-body", "-w", " %{http_code}",
+                              **credentials)
+        self.assertRegex(refused, f" {status}$", self.log())
 
     def visit(self, device, path, *options):
         return self.execute_in_project(
@@ -269,6 +286,7 @@ class Node(NodeCase):
         self.check_in_browsers()
         page = self.submit("phone", "password", **ANA)
         self.assertIn("Hello, ana", page)
+        self.check_refusal_in_browser()
         return page
 
     def test_sveltekit_example_works_in_the_development_server(self):
@@ -306,6 +324,7 @@ class Next(NodeCase):
                                       " experimental: { agentUpgrade: false } };")
         self.follow(section("next.md"))
         self.check_in_browsers()
+        self.check_refusal_in_browser()
 
     def vitest(self, text):
         self.link_packages(servers.ROOT / "build/next/node_modules")
@@ -336,6 +355,7 @@ class Python(PageCase):
     def test_django_example_logs_in_lists_devices_and_logs_out(self):
         self.follow(section("django.md"), mode="a")
         self.check_in_browsers()
+        self.check_refusal_in_browser()
 
     def test_flask_example_logs_in_lists_devices_and_logs_out(self):
         self.follow(section("flask.md"))
@@ -370,7 +390,9 @@ class PHP(PageCase):
         self.prelude += f""" STORE_CLIENT=phpredis STORE_PORT={self.server.port}
             php() {{ [ "$2" != serve ] || command php -S "127.0.0.1:$4" index.php; }}"""
         self.follow(text)
-        self.check_in_browsers({"email": "test@example.com", "password": "password"})
+        credentials = {"email": "test@example.com", "password": "password"}
+        self.check_in_browsers(credentials)
+        self.check_refusal_in_browser(credentials=credentials)
 
 
 class Ruby(PageCase):
@@ -385,6 +407,7 @@ class Ruby(PageCase):
             }}"""
         self.follow(section("rails.md"))
         self.check_in_browsers()
+        self.check_refusal_in_browser(409)
 
     def gem_name(self):
         spec = (CLIENT / "ruby" / "cloakroom-session.gemspec").read_text("utf-8")

@@ -23,7 +23,7 @@ import servers  # noqa: E402
 import sockets  # noqa: E402
 from contract import (  # noqa: E402
     bearer, browsers, declarations, earlier_logins, full_disk, history, impersonation, lifetimes,
-    logins, pairs, passive, phones, server_version, unknown_logins, updates)
+    logins, pairs, passive, phones, refusals, server_version, unknown_logins, updates)
 from recorded import logins as recorded, recording  # noqa: E402
 from walks import planted, suite  # noqa: E402
 
@@ -88,6 +88,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
             found[prefix + base.__name__] = base, ours | store
         if "package" in about:
             found[prefix + "ServerVersion"] = server_version.ServerVersion, ours | store
+            found[prefix + "Refusals"] = refusals.Refusals, ours | store
             found[prefix + "UnknownLogins"] = unknown_logins.UnknownLogins, ours | store
         if about.get("takeover", True) and "package" in about:
             found[prefix + "MigratedLogins"] = earlier_logins.MigratedLogins, ours | store

@@ -83,7 +83,7 @@ func (s *Store) Handler(next http.Handler) http.Handler {
 		defer call.isOver.Store(true)
 		setContext(r, context.WithValue(call.parent, s, call))
 		s.begin(r)
-		next.ServeHTTP(w, r)
+		next.ServeHTTP(s.core.Refusing(r.Context(), w), r)
 	})
 }
 

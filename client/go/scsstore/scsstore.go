@@ -57,6 +57,7 @@ func (s *Store) LoadAndSave(next http.Handler) http.Handler {
 	next = s.manager.LoadAndSave(s.extendFirst(next))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx := s.Begin(r.Context(), r)
+		w = s.core.Refusing(ctx, w)
 		if s.core.IsPassive(ctx) {
 			writer := passiveWriter{ResponseWriter: w, store: s, ctx: ctx}
 			defer writer.removeCookie() // The handler may write nothing.

@@ -10,6 +10,11 @@ const { singleton } = require('./singleton');
 /** @typedef {(key: Arg | undefined, args: Arg[], recognize?: Recognize) => Promise<any>} Send
  * Sends a command to the shard that owns `key`. */
 
+const REFUSED_LOGINS = ['BLOCKED', 'SESSLIMIT', 'REVOKED'];
+
+/** Returns the page for a refused login. */
+const refusalPage = () => new Response('The login was refused', { status: 403 });
+
 class CloakroomError extends Error {
   /** @param {string} message @param {{cause?: unknown}} [options] */
   constructor(message, options) {
@@ -18,6 +23,11 @@ class CloakroomError extends Error {
     this.name = 'CloakroomError';
     this.code = code;
     if (code === 'VERCONFLICT') this.version = Number(detail);
+    if (REFUSED_LOGINS.includes(code)) {
+      // Express, Fastify and h3 take an error's status from these properties, and Hono its page.
+      Object.assign(this, { status: 403, statusCode: 403 });
+      Object.defineProperty(this, 'getResponse', { value: refusalPage });
+    }
   }
 
   /**
@@ -34,6 +44,12 @@ class CloakroomError extends Error {
 function hasCode(error, ...codes) {
   return error instanceof CloakroomError && codes.includes(error.code);
 }
+
+/** @param {unknown} error @returns {error is CloakroomError} */
+const isRefusedLogin = (error) => hasCode(error, ...REFUSED_LOGINS);
+
+/** Returns the status of the page that replaces a response. @param {unknown} error */
+const statusFor = (error) => (isRefusedLogin(error) ? 403 : 500);
 
 /**
  * Returns an error handler that ignores the given codes, and throws any other error.
@@ -134,6 +150,6 @@ async function* pages(page) {
 }
 
 module.exports = {
-  CloakroomError, DISK_FULL, counted, hasCode, noSession, option, pages, record, sender, text,
-  unless,
+  CloakroomError, DISK_FULL, counted, hasCode, isRefusedLogin, noSession, option, pages, record,
+  refusalPage, sender, statusFor, text, unless,
 };

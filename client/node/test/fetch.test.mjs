@@ -69,3 +69,22 @@ test('Fetch: a refused login fails its page, unless it may be a copy of the user
     assert.deepEqual([outcome, await withSession.sessions.devices('ana')], [wanted, []]);
   }
 });
+
+test('Fetch: a refused login gives 403, also in place of a framework\'s error page', async (t) => {
+  const client = await connect(t);
+  const withSession = cloakroom({ client, namespace: 'blocks' });
+  await client.sendCommand(['SESSION.BLOCK', 'blocks', 'ana']);
+  for (const [page, status, text] of [
+    [(error) => { throw error; }, 403, 'The login was refused'],
+    [() => new Response('Internal Error', { status: 500 }), 403, 'The login was refused'],
+    [() => Response.json({ type: 'error' }, { status: 500 }), 403, '{"type":"error"}'],
+    [(error) => new Response(error.code, { status: 418 }), 418, 'BLOCKED'],
+  ]) {
+    const response = await withSession(new Request('http://localhost/'),
+      (session) => session.login('ana').catch(page));
+    assert.deepEqual([response.status, await response.text()], [status, text]);
+  }
+  const failed = await withSession(new Request('http://localhost/'),
+    () => new Response(null, { status: 500 }));
+  assert.equal(failed.status, 500);
+});

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom;
 
 use Cloakroom\DropIn\DeviceCalls;
+use Cloakroom\DropIn\EarlyLogin;
 use Cloakroom\DropIn\Fields;
 use Cloakroom\DropIn\Lock;
 use Cloakroom\DropIn\Passive;
@@ -22,6 +23,7 @@ use Cloakroom\Internal\Update;
 use Cloakroom\Internal\Users;
 use Cloakroom\Native\AfterDestructors;
 use Cloakroom\Native\Caller;
+use Cloakroom\Native\Refusal;
 use Cloakroom\Native\SessionKeys;
 
 /**
@@ -107,6 +109,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     public function open(#[\SensitiveParameter] string $path, string $name): bool
     {
         $this->request()->discardCopy();
+        $this->request->earlyLogin?->settle();
         if ($this->start === null && !self::isRegenerating()) {
             $this->request = new RequestState($this->records, new RequestStart(hrtime(true)));
         }
@@ -145,6 +148,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             $ownId = $request->resolve($id);
             $text = $request->read($ownId);
             $this->afterRead($request, $ownId, $text);
+            $this->expectLogin($request, $ownId);
             return $text;
         } catch (\Throwable $e) {
             $this->fail($id, $e);
@@ -166,6 +170,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             $ownId = $request->resolve($id);
             $isLeft = $this->records->user !== null && self::isRegenerating()
                 && !$this->regeneration()->keep($ownId, $data);
+            $request->earlyLogin?->settle($isLeft ? null : $data);
             if (!$isLeft && $this->mustSave($ownId, $data)) {
                 $request->write($ownId, $data, $isCalledByPhp ? $_SESSION : null);
             }
@@ -221,6 +226,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             $this->releaseLock();
         }
         $this->request?->discardCopy();
+        $this->request?->earlyLogin?->settle();
         $aborted = $this->extended;
         $this->extended = null;
         if ($aborted?->ttlMs !== null && hrtime(true) - $aborted->time < self::UNDO_NANOSECONDS) {
@@ -371,6 +377,18 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         }
     }
 
+    /** Lets a page answer a refused login with status 403. Only an anonymous session needs that. */
+    private function expectLogin(RequestState $request, #[\SensitiveParameter] string $id): void
+    {
+        if ($request->readOf($id)?->user !== '' || $this->records->user === null || PHP_SAPI === 'cli') {
+            return;
+        }
+        $request->earlyLogin ??= new EarlyLogin($request, $this->records);
+        if ($request->regeneration !== null && self::isRegenerating(extraFrames: 1)) {
+            $request->earlyLogin->afterNewId($id);
+        }
+    }
+
     private function regeneration(): Regeneration
     {
         return $this->request->regeneration ??= new Regeneration($this->request, $this->records);
@@ -442,13 +460,15 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /**
      * Releases the lock and throws, because PHP does not call close() after an exception in the handler.
      *
-     * Unlike SessionHandler, this leaves the response to PHP. So if a login fails in the save at the end of the script,
-     * the page's redirect is still sent, and the browser arrives there as a visitor.
+     * Unlike SessionHandler, this leaves the response to PHP, except for a refused login that no code can catch.
      */
     private function fail(#[\SensitiveParameter] string $id, \Throwable $error): never
     {
         if ($this->lock?->id === $id) {
             $this->releaseLock();
+        }
+        if (Refusal::is($error) && Caller::find() === Caller::Shutdown) {
+            Refusal::replacePage();
         }
         throw $error;
     }

@@ -14,6 +14,7 @@ use Cloakroom\Native\AfterDestructors;
 use Cloakroom\Native\ById;
 use Cloakroom\Native\Caller;
 use Cloakroom\Native\Format;
+use Cloakroom\Native\Refusal;
 use Cloakroom\Native\Request;
 use Cloakroom\Native\SessionKeys;
 use Cloakroom\Native\RequestState;
@@ -417,7 +418,7 @@ final class SessionHandler extends HandlerBase implements
         return new OldKeys($takeOver, $old, $decode, $connection, $namespace, error_log(...));
     }
 
-    /** Saves the session. An uncaught error results in the status 500. */
+    /** Saves the session. An uncaught error results in the status 500, or 403 for a refused login. */
     private function save(bool $atShutdown): void
     {
         $this->request->state->open = false;
@@ -425,8 +426,8 @@ final class SessionHandler extends HandlerBase implements
             $this->request->state->save();
         } catch (\Throwable $e) {
             if ($atShutdown) {
-                Request::fail();
-            } elseif (PHP_SAPI !== 'cli') {
+                Refusal::is($e) ? Refusal::replacePage() : Request::fail();
+            } elseif (PHP_SAPI !== 'cli' && !Refusal::is($e)) {
                 register_shutdown_function(Request::failAfterFatalError(...));
             }
             throw $e;

@@ -4,8 +4,12 @@ declare(strict_types=1);
 
 namespace Cloakroom;
 
+use Cloakroom\Internal\HttpRefusal;
+use Cloakroom\Native\Refusal;
+use Symfony\Component\HttpKernel\Exception\HttpExceptionInterface;
+
 /** Thrown when the server rejects a command or does not reply. */
-final class StoreException extends \RuntimeException
+class StoreException extends \RuntimeException
 {
     /** @internal The reason of a write that the server refuses because its disk is full. It still accepts logouts. */
     public const DISK_FULL = 'MISCONF';
@@ -46,6 +50,22 @@ final class StoreException extends \RuntimeException
     public function isLostReply(): bool
     {
         return $this->is('', 'UNCERTAIN');
+    }
+
+    /** @internal Whether the server has refused a login because of its user. */
+    public function isRefusedLogin(): bool
+    {
+        return $this->is('BLOCKED', 'SESSLIMIT', 'REVOKED');
+    }
+
+    /** @internal Returns the error to throw. That of a refused login gives status 403 if nothing catches it. */
+    public function withStatus(): self
+    {
+        if (!$this->isRefusedLogin()) {
+            return $this;
+        }
+        Refusal::expect();
+        return interface_exists(HttpExceptionInterface::class) ? new HttpRefusal($this->getMessage()) : $this;
     }
 
     /** @internal Whether a limit has refused the command, which may therefore succeed later. */

@@ -112,7 +112,7 @@ class Php(Pages):
         self.page("start(); $_SESSION['cart'] = 3;")
         for end in ("echo 'Welcome';", "exit;"):
             words = self.words(f"{self.LOGIN} session_regenerate_id(true); {end}")
-            self.assertEqual(self.browser.status("/", **words), 500)
+            self.assertEqual(self.browser.status("/", **words), 403)
             self.assertEqual(self.session(), {"cart": 3})
 
     def test_session_abort_discards_only_the_data_changes(self) -> None:

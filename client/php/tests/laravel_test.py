@@ -141,8 +141,8 @@ class Laravel(LaravelCase):
         reset = "event(new Illuminate\\Auth\\Events\\PasswordReset(null));"
         for code, status in ((f"{revoke}; {attempt % 'true'}", 200),
                              (f"{revoke}; {reset} {self.LOGIN}", 200),
-                             (attempt % f"[{revoke}, $GLOBALS['late'] = 1e10]", 500),
-                             (f"{revoke}; {attempt % 'false'} {self.LOGIN}", 500)):
+                             (attempt % f"[{revoke}, $GLOBALS['late'] = 1e10]", 403),
+                             (f"{revoke}; {attempt % 'false'} {self.LOGIN}", 403)):
             self.assertEqual(Browser(self.app).status("/", **self.words(code, clock="1")), status)
 
     def test_error_after_login_still_sends_the_new_cookie(self) -> None:

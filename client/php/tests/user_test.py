@@ -124,7 +124,7 @@ class Users(Pages):
             session_start(); $_SESSION['user'] = 'ana';"""
         with self.browser.slow("/", **self.words(page)) as status:
             self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
-        self.assertEqual((status, self.session(), self.stats()["live"]), ([500], [], 0))
+        self.assertEqual((status, self.session(), self.stats()["live"]), ([403], [], 0))
 
     def test_login_works_after_logout_id_renewal_and_flushed_output(self) -> None:
         logout = "unset($_SESSION['user']);"

@@ -183,6 +183,9 @@ class CookieNotSendable(RuntimeError):
 # The name that the manual and the other languages' packages use for this error.
 NoCookie = CookieNotSendable
 
+REFUSED_LOGINS = Blocked, Revoked, SessionLimit
+REFUSED_TEXT = "The login was refused"
+
 BY_CODE: dict[str, type[Error]] = {
     "NOSESSION": NoSession, "SESSLIMIT": SessionLimit, "VERCONFLICT": VersionConflict,
     "TAKEN": Taken, "REVOKED": Revoked, "USERMISMATCH": UserMismatch, "EXISTS": Exists,

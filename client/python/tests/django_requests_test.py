@@ -109,7 +109,7 @@ class Failures(DjangoCase):
         self.policy("max", 1, "on-limit", "reject")
         cloakroom().login(ANA.pk)
         self.fill_cart()
-        self.log_in(500)
+        self.log_in(403)
         self.assert_sees(None, 3)
 
     def test_outage_at_any_login_command_leaves_a_valid_cookie(self):

@@ -57,8 +57,32 @@ class RackTest < Minitest::Test
     refute_nil @sent
   end
 
-  def store(app) = Rack::Session::Cloakroom.new(app, @options)
-  alias middleware store
+  def test_refused_login_gives_403_unless_outer_middleware_rescues_it
+    @client.call("SESSION.BLOCK", @client.namespace, "ana")
+    options = @options.merge(user: :user_id)
+    login = ->(env) { (env["rack.session"][:user_id] = "ana") && [302, { "location" => "/" }, []] }
+    built = Rack::Builder.app do
+      use Rescuing
+      use Rack::Session::Cloakroom, options
+      run login
+    end
+    bare = Rack::Session::Cloakroom.new(login, options)
+    statuses = [[bare, "/"], [built, "/"], [built, "/own"]].map { |app, at| Rack::MockRequest.new(app).get(at).status }
+    assert_equal [403, 403, 418], statuses
+  end
+
+  Rescuing = Struct.new(:app) do
+    def call(env)
+      app.call(env)
+    rescue Cloakroom::Session::Blocked
+      env["PATH_INFO"] == "/own" ? [418, {}, []] : raise
+    end
+  end
+
+  def middleware(app) = Rack::Session::Cloakroom.new(app, @options)
+
+  # Lets the errors of refused logins through.
+  def store(app) = middleware(app).method(:context)
 
   def request_for(env) = Rack::Request.new(env)
 

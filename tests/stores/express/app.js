@@ -126,7 +126,7 @@ connect().then((client) => {
   app.use((error, req, res, next) => {
     const isRefused = ['SESSLIMIT', 'BLOCKED', 'REVOKED'].includes(error.code);
     console.error(error);
-    if (res.headersSent) next(error);
+    if (res.headersSent || req.query.uncaught) next(error);
     else res.status(isRefused ? 409 : 503).json({ error: error.message });
   });
   const server = app.listen(PORT, '127.0.0.1');

@@ -24,8 +24,24 @@ app.add_middleware(cloakroom.asgi.SessionMiddleware, client=client,
 app.add_middleware(cloakroom.asgi.CloakroomSocketMiddleware,
                    check_every=int(env("CHECK_EVERY_MS", 10_000)) / 1000,
                    max_outage=int(env("MAX_OUTAGE_MS", 30_000)) / 1000)
-for refusal in (cloakroom.SessionLimit, cloakroom.Blocked, cloakroom.Revoked):
-    app.add_exception_handler(refusal, lambda *_: JSONResponse({}, 409))
+
+
+class CatchingRefusals:
+    """Middleware around the session's, as an application may have it."""
+
+    def __init__(self, app):
+        self.app = app
+
+    async def __call__(self, scope, receive, send):
+        try:
+            await self.app(scope, receive, send)
+        except (cloakroom.SessionLimit, cloakroom.Blocked, cloakroom.Revoked):
+            if b"uncaught=1" in scope["query_string"]:
+                raise
+            await JSONResponse({}, 409)(scope, receive, send)
+
+
+app.add_middleware(CatchingRefusals)
 
 
 @Depends

@@ -9,6 +9,7 @@ connect().then((client) => {
   const app = fastify();
   app.register(cloakroom, { client, ...OPTIONS, passive: ({ url }) => isPassive(url) });
   app.setErrorHandler((error, request, reply) => {
+    if (request.query.uncaught) throw error;
     reply.code(report(error)).send({ error: error.message });
   });
   app.get('/:page', ({ params, session, query }) => (

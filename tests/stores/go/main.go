@@ -84,9 +84,11 @@ func waitAt(port string) {
 	gate.Close()
 }
 
-func fail(w http.ResponseWriter, _ *http.Request, err error) {
+func fail(w http.ResponseWriter, r *http.Request, err error) {
 	log.Print(err)
 	switch {
+	case r.URL.Query().Has("uncaught"):
+		http.Error(w, err.Error(), http.StatusInternalServerError)
 	case errors.Is(err, cloakroom.ErrSessionLimit), errors.Is(err, cloakroom.ErrBlocked),
 		errors.Is(err, cloakroom.ErrRevoked):
 		w.WriteHeader(http.StatusConflict)

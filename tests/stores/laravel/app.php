@@ -68,7 +68,7 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
             try {
                 Auth::loginUsingId($request->query('user'));
             } catch (Cloakroom\StoreException $e) {
-                $e->is('SESSLIMIT', 'BLOCKED', 'REVOKED') ? report($e) : throw $e;
+                $e->is('SESSLIMIT', 'BLOCKED', 'REVOKED') && !$request->has('uncaught') ? report($e) : throw $e;
                 return new Illuminate\Http\Response('{}', 409);
             }
             $session->regenerate();

@@ -63,8 +63,11 @@ $providers = [
 array_map($app->register(...), $providers);
 
 $app->instance(ExceptionHandler::class, new class ($app) extends Illuminate\Foundation\Exceptions\Handler {
-    public function render($request, Throwable $e): Illuminate\Http\Response
+    public function render($request, Throwable $e): Symfony\Component\HttpFoundation\Response
     {
+        if ($e instanceof Cloakroom\StoreException && $this->isHttpException($e)) {
+            return $this->prepareJsonResponse($request, $e);
+        }
         return new Illuminate\Http\Response($e->getMessage(), 500);
     }
 });

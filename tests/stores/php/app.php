@@ -148,7 +148,7 @@ switch ($path) {
 }
 
 try {
-    session_write_close();
+    isset($_GET['uncaught']) || session_write_close();
 } catch (Cloakroom\StoreException $e) {
     $e->is('SESSLIMIT', 'BLOCKED', 'REVOKED') ? http_response_code(409) : throw $e;
     error_log((string) $e);

@@ -71,7 +71,7 @@ class Site
   end
 
   def save
-    @cloakroom&.save
+    @cloakroom&.save unless params["uncaught"]
     json({})
   rescue Cloakroom::Session::SessionLimit, Cloakroom::Session::Blocked, Cloakroom::Session::NoSession
     json({}, 409)

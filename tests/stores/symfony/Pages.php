@@ -8,6 +8,7 @@ use Cloakroom\Device;
 use Cloakroom\SessionHandler;
 use Cloakroom\StoreException;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
+use Symfony\Component\ErrorHandler\Exception\FlattenException;
 use Symfony\Component\HttpFoundation\JsonResponse;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpKernel\Event\RequestEvent;
@@ -81,8 +82,11 @@ final class Pages implements EventSubscriberInterface
         return new JsonResponse($answer);
     }
 
-    public static function error(\Throwable $exception): JsonResponse
+    public static function error(\Throwable $exception, Request $request): JsonResponse
     {
+        if ($request->query->has('uncaught')) {
+            return new JsonResponse(null, FlattenException::createFromThrowable($exception)->getStatusCode());
+        }
         $isRefused = $exception instanceof StoreException && $exception->is('SESSLIMIT', 'BLOCKED', 'REVOKED');
         error_log((string) $exception);
         return new JsonResponse(null, $isRefused ? 409 : 500);

@@ -36,6 +36,7 @@ ADVICE = "the error for an unknown command names the version that is needed"
 FALLBACK = "it needs a fallback for a server before 0.7.0"
 LIFETIME = "the default lifetime is longer"
 NAME = "it tests a removed name"
+REFUSAL = "an uncaught refused login gives status 403"
 VERSIONS = "only a library that puts sessions at risk is checked for its version"
 WORKERS = "it needs a worker before 0.7.0, or code for one"
 # The release's tests that fail on purpose, each with its reason. Empty this at each release.
@@ -47,6 +48,8 @@ DIFFERENCES: dict[str, dict[str, str]] = {
         "versions.test.js": VERSIONS,
     },
     "python": {
+        "django_requests_test.Failures.test_uncaught_session_limit_error_keeps_the_anonymous_data":
+            REFUSAL,
         "core_test.CoreTest.test_lifetime_comes_from_the_policy_without_max_age": LIFETIME,
         "history_test.CoreTest.test_server_that_cannot_explain_is_asked_once": FALLBACK,
         "imports_test.Imports.test_library_that_cannot_work_is_named": VERSIONS,
@@ -61,9 +64,19 @@ DIFFERENCES: dict[str, dict[str, str]] = {
                "neither_extends_nor_revives_a_session", "writes_once_for_all_sessions")},
     },
     "php": {
-        **{f"laravel_test.Laravel.test_{name}": "a visitor's previous URL is stored" for name in (
-            "csrf_token_is_stored_only_if_a_page_shows_it",
-            "worker_leaks_no_session_state_between_requests")},
+        **{f"handler_test.{suite}."
+           "test_rejected_login_fails_the_response_even_if_the_page_ignores_it": REFUSAL
+           for suite in ("Php", "StrictPhp")},
+        "user_test.Users.test_failed_switch_back_does_not_keep_the_temporary_user_logged_in":
+            REFUSAL,
+        **{f"laravel_{name}": "each page stores its URL" for name in (
+            "test.Laravel.test_csrf_token_is_stored_only_if_a_page_shows_it",
+            "test.Laravel.test_worker_leaks_no_session_state_between_requests",
+            "keys_test.Rotation.test_only_the_first_page_writes",
+            "remember_test.RememberMe."
+            "test_automatic_login_keeps_the_device_and_is_no_password_check",
+            "remember_test.RememberMe."
+            "test_password_login_continues_the_device_and_ends_its_old_cookie")},
         **{f"drop_in_test.DropInTest.test_{name}":
            "session_regenerate_id(false) leaves no login under the old id, and no late cookie"
            for name in ("late_write_is_dropped_even_after_a_second_session_start",
@@ -89,6 +102,11 @@ DIFFERENCES: dict[str, dict[str, str]] = {
             "version_0_2_0_refuses_a_converted_session_and_leaves_it_intact")},
     },
     "ruby": {
+        **{f"RackTest#test_{name}": REFUSAL for name in (
+            "begin_login_forgets_the_requests_own_revocation",
+            "rejected_login_raises_without_an_early_save",
+            *(f"login_from_before_a_revocation_joins_no_later_login_with_{way}"
+              for way in ("a_reset", "a_reset_and_an_early_save", "an_early_save")))},
         **{f"{suite}#test_expire_after_nil_restores_the_idle_timeout_of_the_policy": LIFETIME
            for suite in ("RackTest", "RailsTest")},
         **{f"{suite}#test_unknown_session_command_asks_for_a_newer_server": ADVICE

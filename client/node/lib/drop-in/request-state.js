@@ -27,6 +27,8 @@ class RequestState {
    * @type {{id: string, user: string, label?: string} | undefined}
    */
   left;
+  /** The user in the request's latest save, even if that has failed. */
+  sentUser = '';
   isInPassportLogin = false;
   /**
    * The expiry time of the loaded cookie, which the request may copy to a new id.

@@ -18,6 +18,7 @@ const { adopt, completeMeta } = require('./earlier-logins');
 const { checkFastifySession } = require('./fastify-session');
 const { settleOnFullDisk } = require('./full-disk');
 const { keepAlive } = require('./keep-alive');
+const { saveLoginFirst, userIn } = require('./login-first');
 const { checkOptions } = require('./options');
 const { watchPassport } = require('./owner');
 const { isUnchanged, withholdCookie } = require('./passive');
@@ -211,6 +212,7 @@ class DropInStore extends Store {
       const unknownId = req.sessionID;
       this.#generate?.(req);
       if (req.sessionID === unknownId) request.remember(emptyRead(unknownId));
+      this.#saveLoginFirst(req);
       if (isMarked(req)) this.#withholdCookie(req);
     };
   }
@@ -247,12 +249,19 @@ class DropInStore extends Store {
     const own = this.#tracker.load(req, read);
     this.#tracker.setSource(session, own);
     rememberExpiry(req);
+    this.#saveLoginFirst(req);
     if (isMarked(req)) this.#withholdCookie(req);
     const carriesMeta = own.actingAs || (own.user && this.#records.hasLabel);
     if (carriesMeta) watchPassport(req, this.#tracker.requestOf(session));
     this.#keepAlive(own, req.res ?? runningScope()?.res,
       { touches: !this.#options.disableTouch, isPassive: () => seemsPassive(req) });
     return session;
+  }
+
+  /** @param {any} req */
+  #saveLoginFirst(req) {
+    const { user } = this.#options;
+    if (user) saveLoginFirst(req, user, () => this.#tracker.revoker(req));
   }
 
   /** @param {Read} read @param {any} res @param {Parameters<typeof keepAlive>[3]} options */
@@ -432,6 +441,7 @@ class DropInStore extends Store {
       return this.#inTurn(id, async () => null);
     }
     unmark(req);
+    if (isOwn && this.#options.user) request.sentUser = userIn(session, this.#options.user);
     const fields = this.#records.encode(session, id);
     const meta = () => (req ? this.#records.metaOf(req) : {});
     const findLabel = () => this.#records.labelOf(session, req);

@@ -3,6 +3,7 @@
 const { Stream } = require('node:stream');
 const { passportId } = require('../core/users');
 const { isPageHeader } = require('../headers');
+const { statusFor } = require('../link');
 const { exchangesFor } = require('./exchange');
 const { sessionOf } = require('./facade');
 const { PublicSession } = require('./session');
@@ -31,9 +32,9 @@ function appearSent(reply, saving) {
 }
 
 /** Drops a response, so that an error page can replace it.
- * @param {FastifyReply} reply @param {any} payload */
-function discard(reply, payload) {
-  reply.code(500);
+ * @param {FastifyReply} reply @param {any} payload @param {unknown} error */
+function discard(reply, payload, error) {
+  reply.code(statusFor(error));
   const names = reply.raw.headersSent ? [] : Object.keys(reply.getHeaders());
   for (const name of names.filter(isPageHeader)) reply.removeHeader(name).raw.removeHeader(name);
   payload?.destroy?.();
@@ -116,7 +117,7 @@ async function cloakroom(app, options) {
     };
     const fail = (/** @type {Error} */ error) => {
       release();
-      discard(reply, payload);
+      discard(reply, payload, error);
       done(error);
     };
     // Handle stream errors until Fastify adds its listener, or they would crash the process.

@@ -1,8 +1,10 @@
 // The wrapper for handlers that take a Request and return a Response.
 'use strict';
 const { makePrivate } = require('../headers');
-const { hasCode } = require('../link');
+const { hasCode, isRefusedLogin, refusalPage } = require('../link');
 const { exchangesFor } = require('./exchange');
+const { sessionOf } = require('./facade');
+const { PublicSession } = require('./session');
 
 /** @import * as api from '../../fetch' */
 /** @import { Exchange } from './exchange' */
@@ -33,6 +35,21 @@ function responseFor(thrown) {
   const headers = new Headers();
   if (location !== undefined) headers.set('location', location.replace(/[^ -~]+/gu, encodeURI));
   return new Response(null, { status: Number(status), headers });
+}
+
+/**
+ * SvelteKit and Astro catch a route's errors before the wrapper sees them, and answer any that they
+ * do not know with 500. After a refused login, this replaces that page. Their scripts need JSON.
+ * @param {Exchange} exchange @param {Response | undefined} response
+ */
+function refusalInPlaceOf({ session }, response) {
+  if (response?.status !== 500) return response;
+  if (!PublicSession.hasRefusedLogin(sessionOf(session))) return response;
+  if (/\bjson\b/.test(response.headers.get('content-type') ?? '')) {
+    return new Response(response.body, { status: 403, headers: response.headers });
+  }
+  response.body?.cancel().catch(() => {});
+  return refusalPage();
 }
 
 /**
@@ -118,9 +135,10 @@ function cloakroom(options) {
     const firstId = exchange.session.id;
     try {
       return await exchange.run(async () => handler(exchange.session)).then(
-        (response) => respond(exchange, response),
+        (response) => respond(exchange, refusalInPlaceOf(exchange, response)),
         (thrown) => respondToThrown(exchange, thrown, firstId));
     } catch (error) {
+      if (isRefusedLogin(error)) return withHeaders(refusalPage(), exchange.added());
       // If the session id has changed, send the error response here. The framework's error page
       // would lack the new cookie, so the browser would lose its session.
       if (!exchange.setsCookie || !hasNewId(exchange, firstId)) throw error;

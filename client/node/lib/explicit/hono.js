@@ -1,18 +1,22 @@
 // The Hono middleware. It opens `c.var.session` before the route, and commits it afterwards.
 'use strict';
 const { isPageHeader, makePrivate } = require('../headers');
+const { statusFor } = require('../link');
 const { exchangesFor } = require('./exchange');
 
 /** @import { Context, MiddlewareHandler } from 'hono' */
 /** @import { Options } from '../../hono' */
 
-/** Drops the response. Hono copies the remaining headers to the error page. @param {Context} c */
-function discard(c) {
+/**
+ * Drops the response. Hono copies the remaining headers to the error page.
+ * @param {Context} c @param {403 | 500} status
+ */
+function discard(c, status) {
   const headers = [...c.res.headers].filter(([name]) => !isPageHeader(name));
   c.res.body?.cancel().catch(() => {});
   c.res = undefined;
-  c.res = new Response(null, { status: 500, headers });
-  c.status(500);
+  c.res = new Response(null, { status, headers });
+  c.status(status);
 }
 
 /**
@@ -64,7 +68,7 @@ function cloakroom(options) {
       if (response !== c.res) c.res = response;
     } catch (error) {
       // The read or the commit has failed, or Hono has passed on a thrown value that is no Error.
-      discard(c);
+      discard(c, statusFor(error));
       throw error;
     } finally {
       const headers = added();

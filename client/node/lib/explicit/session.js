@@ -8,7 +8,7 @@ const { beginLogin } = require('../core/scope');
 const { updateAll } = require('../core/update-all');
 const { noCookie } = require('../headers');
 const { idsOf, newId } = require('../ids');
-const { CloakroomError, text } = require('../link');
+const { CloakroomError, isRefusedLogin, text } = require('../link');
 const { Draft } = require('./draft');
 
 /** @import * as api from '../../core' */
@@ -39,6 +39,7 @@ class PublicSession {
   /** @type {Promise<unknown>} */
   #lastCall = Promise.resolve();
   #pendingCalls = 0;
+  #hasRefusedLogin = false;
   /** @type {Data} */
   data = {};
 
@@ -78,6 +79,11 @@ class PublicSession {
     const core = session.#core;
     if (!update.user || ![core.user, core.actingAs].includes(update.user)) return;
     await session.#enqueue(() => core.applyOwnUpdate(update, session.data));
+  }
+
+  /** Whether a call has failed because a login was refused. @param {PublicSession} session */
+  static hasRefusedLogin(session) {
+    return session.#hasRefusedLogin;
   }
 
   get id() {
@@ -359,6 +365,7 @@ class PublicSession {
       } catch (error) {
         // Discard the changes, or a later commit could save new privileges under the old id.
         draft.revert();
+        this.#hasRefusedLogin ||= isRefusedLogin(error);
         throw error;
       } finally {
         // A failed call may have changed the id too, as when a login's reply was lost.

@@ -4,6 +4,7 @@
 'use strict';
 const { setTimeout } = require('../clock');
 const { isPageHeader } = require('../headers');
+const { statusFor } = require('../link');
 const { sendEnd, sendHeaders } = require('./cookie');
 
 /** @import { RequestState } from './request-state' */
@@ -82,7 +83,7 @@ function replaceWithError(res, error, next) {
   if (res.headersSent) {
     res.destroy();
   } else {
-    Object.assign(res, { statusCode: 500, statusMessage: undefined });
+    Object.assign(res, { statusCode: statusFor(error), statusMessage: undefined });
     for (const name of res.getHeaderNames()) if (isPageHeader(name)) res.removeHeader(name);
   }
   if (next) next(error);
@@ -140,4 +141,4 @@ function saveBeforeSending(req, res, state) {
   };
 }
 
-module.exports = { canSetCookie, responseOf, saveBeforeSending };
+module.exports = { canSetCookie, override, replaceWithError, responseOf, saveBeforeSending, seal };

@@ -7,6 +7,7 @@ const { lazyClient } = require('../clients');
 const { dropIfEnded } = require('../explicit/draft');
 const { exchangesFor } = require('../explicit/exchange');
 const { responseFor } = require('../explicit/fetch');
+const { isRefusedLogin } = require('../link');
 const { singleton } = require('../singleton');
 const { trackResponses } = require('./responses');
 const { RequestState } = require('./request-state');
@@ -43,6 +44,22 @@ const httpOf = ({ headers, method = '', url = BASE_PATH }) => ({
 async function save(session) {
   if (!session.needsCommit) return;
   await session.save().catch(dropIfEnded);
+}
+
+/**
+ * Rethrows an error. A refused login gets the digest of Next.js's `forbidden()`, which gives status
+ * 403 unless the application catches the error.
+ * @param {unknown} error @param {any} res Node's response, if it is known @returns {never}
+ */
+function forbidIfRefused(error, res) {
+  if (!isRefusedLogin(error)) throw error;
+  if (res) {
+    // Without JavaScript, Next.js answers every such digest of a server action with 404.
+    const writeHead = res.writeHead.bind(res);
+    res.writeHead = (/** @type {number} */ status, /** @type {unknown[]} */ ...rest) => (
+      writeHead(status === 404 ? 403 : status, ...rest));
+  }
+  throw Object.assign(error, { digest: 'NEXT_HTTP_ERROR_FALLBACK;403' });
 }
 
 /** @param {api.Options} options @param {typeof requestApi} next @returns {api.Adapter} */
@@ -88,7 +105,7 @@ function cloakroom({ client, ...options }, next = requestApi) {
     if (typeof action !== 'function') {
       throw new TypeError('withSession needs a function of the session');
     }
-    const { state, jar, open } = await currentRequest();
+    const { state, jar, res, open } = await currentRequest();
     state.isUsed = true;
     const exchange = await open();
     const { session } = exchange;
@@ -103,7 +120,7 @@ function cloakroom({ client, ...options }, next = requestApi) {
       }
       await save(session);
       return result;
-    });
+    }).catch((error) => forbidIfRefused(error, res));
   }
 
   /** @type {api.Adapter['createProxy']} */

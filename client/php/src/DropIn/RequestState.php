@@ -28,6 +28,8 @@ final class RequestState
     public ?Read $login = null;
     /** Set once the request has called session_regenerate_id(). */
     public ?Regeneration $regeneration = null;
+    /** Set once a page has opened a session without a user, which may therefore get one. */
+    public ?EarlyLogin $earlyLogin = null;
     /** Whether copies of the request's cookie must not outlive a renewal, as after a login under the old id. */
     public bool $endsOldId = false;
     /** The cookie's id, if it has no session, so that `session.use_strict_mode` has given the request another. */
@@ -69,6 +71,32 @@ final class RequestState
     public function hasDestroyedLogin(): bool
     {
         return $this->login !== null && !isset($this->reads[$this->login->id]);
+    }
+
+    /** Returns the user whom `$_SESSION` would log in to the anonymous session `$id`, or an empty string. */
+    public function unsavedUser(#[\SensitiveParameter] string $id): string
+    {
+        $read = $this->reads[$id] ?? null;
+        if ($read?->user !== '' || $read->isNew || !\is_array($_SESSION ?? null) || Fields::isOpaque($read->fields)) {
+            return '';
+        }
+        [$user, $customer] = (new Owner($this->records, $this->sessionBefore($id)))->of($_SESSION);
+        $isKnown = $user === '' || $customer !== '' || $user === $this->login?->user;
+        return $isKnown || $user === $this->records->userOf($read->fields) ? '' : $user;
+    }
+
+    /**
+     * Stores a login ahead of PHP's write, which is a login all the same.
+     *
+     * @param array<string> $fields those that are known already
+     */
+    public function saveUser(#[\SensitiveParameter] string $id, string $user, array $fields): void
+    {
+        $read = clone $this->reads[$id];
+        if (!$this->continuesEndedLogin($id, $user, [])) {
+            (new Owner($this->records, $this->sessionBefore($id)))->prepare($read, $user, '', $_SESSION);
+            $this->saveAs($user, $read, $read->changesTo($fields + $read->fields));
+        }
     }
 
     public function hasLost(Read $read): bool
@@ -456,7 +484,8 @@ final class RequestState
     {
         assert($read->user === '' && $user !== '');
         $this->endsOldId = $this->endsOldId || ($read->handle !== null && !$read->isNew);
-        $handle = $this->saveAs($user, $read, $read->changesTo($fields));
+        $isBegun = $read->id === $this->earlyLogin?->createdId && $read->handle === null;
+        $handle = $this->saveAs($user, $read, $isBegun ? $read->replacementBy($fields) : $read->changesTo($fields));
         if ($handle !== null) {
             return $handle;
         }

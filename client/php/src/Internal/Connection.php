@@ -78,7 +78,7 @@ final class Connection
             throw $e instanceof StoreException ? $e : new StoreException($e->getMessage(), $e);
         }
         if ($reply instanceof StoreException) {
-            throw self::explained($reply, $args);
+            throw self::explained($reply, $args)->withStatus();
         }
         return $reply;
     }

@@ -94,7 +94,7 @@ final class RequestStart
         try {
             return $connection->callWithRetry($args, $expected, fn (): int => $this->age($user), $firstOptions);
         } catch (StoreException $e) {
-            throw $e->is('REVOKED') ? new StoreException("{$e->getMessage()}. " . self::ADVICE) : $e;
+            throw $e->is('REVOKED') ? (new StoreException("{$e->getMessage()}. " . self::ADVICE))->withStatus() : $e;
         }
     }
 

@@ -261,7 +261,7 @@ final class RequestState
             }
         } catch (\Throwable $e) {
             $this->failure = $e;
-            Request::fail();
+            Refusal::is($e) ? Refusal::setStatus() : Request::fail();
         }
         if ($isIdStored) {
             $this->settleCookie();

@@ -11,7 +11,7 @@ from .._bearer import with_token
 from .._binding import DeviceCheck, device_options, unavailable
 from .._cookies import is_shared, made_private
 from .._devices import device_meta
-from .._errors import RefreshPending
+from .._errors import REFUSED_LOGINS, RefreshPending
 from .._format import TWO_WEEKS
 from .._history import Label
 from .._presented import PresentedTokens
@@ -19,6 +19,7 @@ from .._socket_access import SocketAccess
 from .._store import FindUser
 from .._wire import Client
 from ..core import AsyncSessions
+from . import _refusals
 from ._cookie import CookieFormat, Headers, cookies_of, decoded, encoded, form_of, header
 from ._device import answer_proof, contents, header_finder, respond, with_device_headers
 from ._session import LOGIN_KEY, Session
@@ -34,6 +35,15 @@ def _acts_as_socket(scope: Scope) -> bool:
     """Whether this is a Socket.IO or EventSource request, which does not count as activity."""
     return b"EIO=" in scope.get("query_string", b"") or (
         scope.get("method") == "GET" and header(scope, b"accept") == "text/event-stream")
+
+
+def _has_new_id(session: Session) -> bool:
+    cookie = session.cookie
+    return bool(session._core.new_bearer or (cookie and cookie.value))
+
+
+class _PageDropped(Exception):
+    """Stops a response whose login was refused. The application has no handler for this class."""
 
 
 class SessionMiddleware:
@@ -66,6 +76,7 @@ class SessionMiddleware:
                  passive: Callable[[Scope], object] | None = None,
                  label: Label | None = None) -> None:
         self.app = app
+        self._has_seen_stack = False
         self._meta = meta
         self._skip = skip
         self._passive = checked_predicate(passive)
@@ -83,6 +94,9 @@ class SessionMiddleware:
             self._sessions.cloakroom._rules.login_key = LOGIN_KEY
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if not self._has_seen_stack:
+            self._has_seen_stack = True
+            _refusals.answer_outside_of_own_middleware(scope, self)
         if scope["type"] not in ("http", "websocket"):
             return await self.app(scope, receive, send)
         options = self._device_options
@@ -107,13 +121,22 @@ class SessionMiddleware:
                 raise
             return await respond(unavailable(error), send)
 
+        refused_commit: Exception | None = None
+
         # A socket or stream may stay open for long, so each of its messages first saves a logout.
         async def commit_and_send(message: Message) -> None:
-            nonlocal before_headers
+            nonlocal before_headers, refused_commit
+            if refused_commit:
+                raise _PageDropped
             if not before_headers:
                 await session._store_user()
             if message["type"] == "http.response.start":
-                message = await self._commit(scope, session, message)
+                try:
+                    message = await self._commit(scope, session, message)
+                except REFUSED_LOGINS as refusal:
+                    # Starlette counts the response as begun, and would call no handler for it.
+                    refused_commit = refusal
+                    raise _PageDropped from None
                 before_headers = False
             await send(message)
 
@@ -124,24 +147,49 @@ class SessionMiddleware:
         try:
             await self.app(scope, receive if before_headers else log_out_and_receive,
                            commit_and_send)
-        except Exception:
-            if before_headers:
+            if refused_commit:
+                raise refused_commit
+        except Exception as caught:
+            failure = refused_commit or caught
+            is_answered = False
+            if before_headers and isinstance(failure, REFUSED_LOGINS):
+                is_answered = await self._refuse(failure, scope, session, receive, send)
+            elif before_headers:
                 await self._send_new_id_after_error(scope, session, send)
             if session._cleared:
                 await session.logout()
+            if is_answered:
+                return
+            if refused_commit:
+                raise refused_commit from None
             raise
         finally:
             session._core.can_send_cookie = False
             await session._extend()
         await session._finish()  # Save changes made by a stream, a background task or a WebSocket.
 
+    async def _refuse(self, refusal: Exception, scope: Scope, session: Session, receive: Receive,
+                      send: Send) -> bool:
+        """Sends the page of a refused login. Returns False if that is left to an outer layer, which
+        cannot add a new id."""
+        if _refusals.ANSWERED_OUTSIDE in scope and not _has_new_id(session):
+            return False
+
+        async def send_with_id(message: Message) -> None:
+            if message["type"] == "http.response.start":
+                headers = encoded(self._with_id(scope, session, decoded(message)))
+                message = await with_device_headers(session._device, session._client,
+                                                    {**message, "headers": headers})
+            await send(message)
+
+        await _refusals.answer(refusal, scope, receive, send_with_id)
+        return True
+
     async def _send_new_id_after_error(self, scope: Scope, session: Session, send: Send) -> None:
         """The request has failed. If it has replaced the id, or may have because a reply was lost,
         the browser needs the new cookie. The framework's error page comes from an outer middleware
         and would lack it, so send one here."""
-        cookie = session.cookie
-        has_new_id = session._core.new_bearer or (cookie and cookie.value)
-        if not has_new_id:
+        if not _has_new_id(session):
             return
         headers = self._with_id(scope, session, [("content-type", "text/plain")])
         start: Message = {"type": "http.response.start", "status": 500, "headers": encoded(headers)}

@@ -34,6 +34,7 @@ from ._callers import GET_USER, LOGIN, auth_caller
 from ._data import native, refresh, usual_lifetime
 from ._login import ENDED_MESSAGE, REFUSALS, Logins
 from ._old import EXPIRY, storable
+from ._refusals import raise_if_refusal
 from ._requests import header_finder
 from ._settings import configured, device_settings, meta_of, option
 from ._visit import RequestState
@@ -366,6 +367,7 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
         except Exception as error:
             if revert or isinstance(error, REFUSALS):
                 self._session_cache = native(core.stored())
+            raise_if_refusal(error)
             raise
         finally:
             # Even a write that fails may have got as far as a new token or a login.

@@ -17,7 +17,7 @@ from .._calls import Cloakroom
 from .._cookies import made_private, needs_secure
 from .._core import RequestSession
 from .._devices import device_meta
-from .._errors import NoSession, RefreshPending, warn_of_dropped_save
+from .._errors import REFUSED_LOGINS, NoSession, RefreshPending, warn_of_dropped_save
 from .._format import EXPIRES
 from .._history import Label, checked_label
 from .._impersonation import checked_key
@@ -33,6 +33,7 @@ from ._json import codec
 from ._login import SOCKET_SESSION, RememberMe, label_in, remember_me_of
 from ._old import FlaskSessionKeys
 from ._passive import await_view
+from ._refusals import handle_refusals, replace_page
 from ._session import REMEMBER, CloakroomSession, lifetime
 
 # Flask-SocketIO opens the session for each event, always with the environ of the handshake.
@@ -119,6 +120,7 @@ class CloakroomInterface(SessionInterface):
     def open_session(self, app: Flask, request: Request) -> CloakroomSession:
         name = self.get_cookie_name(app)
         core = self._new_core(app, request)
+        handle_refusals(app)
         if name.startswith("__"):
             self._flags(app)  # Validate the cookie's flags before a login can replace the id.
         if self._accepts_bearer:
@@ -218,6 +220,10 @@ class CloakroomInterface(SessionInterface):
         try:
             if not session._stays_passive():
                 self._save(app, session)
+        except REFUSED_LOGINS as refusal:
+            if core.socket_access or not has_request_context():
+                raise
+            replace_page(app, response, refusal)
         finally:  # Even after an error, the id may have changed, or be unknown after a lost reply.
             self._send_id(app, session, response)
         core.end_headers()

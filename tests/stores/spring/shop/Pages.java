@@ -75,7 +75,10 @@ class Pages {
   }
 
   @ExceptionHandler
-  ResponseEntity<Object> refused(LoginRefusedException error) {
+  ResponseEntity<Object> refused(LoginRefusedException error, HttpServletRequest request) {
+    if (request.getParameter("uncaught") != null) {
+      throw error;
+    }
     LogFactory.getLog(getClass()).warn(error);
     return ResponseEntity.status(409).body(Map.of("error", error.getClass().getSimpleName()));
   }

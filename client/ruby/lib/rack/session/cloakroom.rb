@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require "cloakroom/session/middleware"
+require "cloakroom/session/adapter/refusals"
 
 module Rack
   module Session
@@ -34,6 +35,15 @@ module Rack
         private
 
         def plain = to_h
+      end
+
+      def initialize(app, options = {})
+        super
+        @answers_refusals = !::Cloakroom::Session::Refusals.leave_to_builder(self)
+      end
+
+      def call(env)
+        @answers_refusals ? ::Cloakroom::Session::Refusals.answering(env) { super } : super
       end
 
       private

@@ -11,5 +11,8 @@ export async function GET({ nextUrl }: NextRequest, { params }: RouteContext<'/[
   await pass(early);
   return withSession((session) => answer(path, session, query, sessions)).then(
     (result) => Response.json(result),
-    (error) => Response.json({ error: error.message }, { status: report(error) }));
+    (error) => {
+      if (query.uncaught) throw error;
+      return Response.json({ error: error.message }, { status: report(error) });
+    });
 }

@@ -16,6 +16,11 @@ public class LoginRefusedException extends RuntimeException {
     super(message);
   }
 
+  /** Whether the error is a refused login, or wraps one. */
+  static boolean hasCaused(Throwable error) {
+    return error instanceof LoginRefusedException || (error != null && hasCaused(error.getCause()));
+  }
+
   /** Returns the exception for the server's error, or null if that is not a refused login. */
   static LoginRefusedException of(DataAccessException error) {
     String message = Commands.messageOf(error);

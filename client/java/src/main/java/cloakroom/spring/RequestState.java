@@ -146,6 +146,14 @@ final class RequestState {
     CURRENT.set(state);
     try {
       chain.doFilter(request, response);
+    } catch (RuntimeException | ServletException error) {
+      // Neither a controller nor Spring Security has seen a refusal of the request's last save.
+      if (response.isCommitted() || !LoginRefusedException.hasCaused(error)) {
+        throw error;
+      }
+      response.resetBuffer();
+      response.setContentLength(0);
+      ((HttpServletResponse) response).setStatus(HttpServletResponse.SC_FORBIDDEN);
     } finally {
       CURRENT.set(outer);
       if (state.extension != null) {

@@ -1,0 +1,106 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\DropIn;
+
+use Cloakroom\Native\AfterDestructors;
+use Cloakroom\Native\Refusal;
+use Cloakroom\StoreException;
+
+/**
+ * @internal Asks the server about a login before the headers are sent, so that a refusal can still set the status.
+ *
+ * PHP writes the session only after the page's output. So this stores the login ahead of that: when the page has
+ * renewed the id, or else at the end of the script. PHP's write then saves the whole login, or throws its error.
+ */
+final class EarlyLogin
+{
+    private const MAX_DEPTH = 8;
+
+    /** The id of the session that this has created last, whose fields PHP's write must replace. */
+    public ?string $createdId = null;
+
+    private AfterDestructors $atEnd;
+    /** @var array{string, string}|null The id and the user that were sent, until PHP writes that session. */
+    private ?array $sent = null;
+    /** The error of a server that does not understand the command. PHP's write throws it, and sends nothing. */
+    private ?StoreException $failure = null;
+
+    public function __construct(private readonly RequestState $request, private readonly Records $records)
+    {
+        $this->atEnd = new AfterDestructors(function (): void {
+            if (session_status() === PHP_SESSION_ACTIVE && $this->isRefused(session_id())) {
+                Refusal::replacePage();
+            }
+        });
+    }
+
+    /** After a refusal, this holds the output back. The page may yet close the session, and catch the error. */
+    public function afterNewId(#[\SensitiveParameter] string $id): void
+    {
+        if ($this->isRefused($id)) {
+            ob_start();
+        }
+    }
+
+    /** Takes the login back, unless PHP is about to write `$text`, and that has the same user. */
+    public function settle(?string $text = null): void
+    {
+        [$id, $user] = $this->sent ?? [null, null];
+        [$failure, $this->failure, $this->sent] = [$this->failure, null, null];
+        if ($failure !== null && $text !== null) {
+            throw $failure;
+        }
+        if ($id === null) {
+            return;
+        }
+        if ($text === null || Fields::isOpaque(Fields::ofText($text)) || $this->request->unsavedUser($id) !== $user) {
+            $this->records->destroy($id);
+        }
+    }
+
+    private function isRefused(#[\SensitiveParameter] string $id): bool
+    {
+        $user = headers_sent() ? '' : $this->request->unsavedUser($id);
+        if ($user === '' || $this->sent === [$id, $user] || $this->failure !== null) {
+            return false;
+        }
+        $this->settle();
+        // Only a session that this creates can be taken back.
+        $creates = $this->request->readOf($id)->handle === null;
+        [$this->sent, $this->createdId] = $creates ? [[$id, $user], $id] : [null, null];
+        try {
+            $this->request->saveUser($id, $user, $creates ? self::plainFields() : []);
+            return false;
+        } catch (StoreException $e) {
+            $this->sent = $e->isLostReply() ? $this->sent : null;
+            $this->failure = $e->is('ERR') ? $e : null;
+            // A revoked login is dropped without an error.
+            return $e->is('BLOCKED', 'SESSLIMIT');
+        }
+    }
+
+    /**
+     * Returns what the browser keeps if the server fails before PHP's write. Objects wait for that write, because
+     * serializing them runs their code.
+     *
+     * @return array<string>
+     */
+    private static function plainFields(): array
+    {
+        $isKept = static fn (mixed $value, string|int $key): bool => !str_starts_with("$key", '_cloakroom_')
+            && self::isPlain($value, self::MAX_DEPTH);
+        return array_map(serialize(...), array_filter($_SESSION, $isKept, ARRAY_FILTER_USE_BOTH));
+    }
+
+    private static function isPlain(mixed $value, int $depth): bool
+    {
+        foreach (\is_array($value) ? $value : [] as $each) {
+            if ($depth === 0 || !self::isPlain($each, $depth - 1)) {
+                return false;
+            }
+        }
+        return !\is_object($value);
+    }
+}
