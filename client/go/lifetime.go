@@ -89,20 +89,17 @@ func pythonLifetime(fields Fields, defaultMaxAge int64) lifetime {
 // fitLifetime extends the absolute timeout of a new login if its cookie would outlast it.
 func (s *Session) fitLifetime(ctx context.Context, l lifetime) error {
 	neededMillis := (l.cookieSeconds() - 1) * 1000 // A second's tolerance covers the time since the login.
-	leftMillis, err := s.readBackLogin(ctx)
+	leftMillis, absoluteMillis, err := s.readBackLogin(ctx)
 	if err != nil {
 		return err
 	}
-	if leftMillis > neededMillis {
-		return nil
-	}
-
-	if _, err := s.writeChanges(ctx, "ABS", l.cookieSeconds()); err != nil {
-		return err
-	}
-	leftMillis, err = s.readBackLogin(ctx)
-	if err != nil {
-		return err
+	if absoluteMillis <= neededMillis {
+		if _, err := s.writeChanges(ctx, "ABS", l.cookieSeconds()); err != nil {
+			return err
+		}
+		if leftMillis, _, err = s.readBackLogin(ctx); err != nil {
+			return err
+		}
 	}
 	if leftMillis <= neededMillis {
 		s.manager.presetWarning.Do(func() {
@@ -112,11 +109,13 @@ func (s *Session) fitLifetime(ctx context.Context, l lifetime) error {
 	return nil
 }
 
-// readBackLogin learns the handle of a new login, and returns how long it lasts if nobody uses it.
-func (s *Session) readBackLogin(ctx context.Context) (leftMillis int64, err error) {
+// readBackLogin learns the handle of a new login. It returns how long the login lasts if nobody
+// uses it, and how long it lasts at most.
+func (s *Session) readBackLogin(ctx context.Context) (leftMillis, absoluteMillis int64, err error) {
 	reply, err := s.followLogin(ctx, "NODATA")
 	s.handle = asString(reply["handle"]) // After an error, the earlier handle must not stay either.
-	return asInt(reply["deadline"]) - asInt(reply["seen"]), err
+	seen := asInt(reply["seen"])
+	return asInt(reply["deadline"]) - seen, asInt(reply["abs"]) - seen, err
 }
 
 // EndsIn returns how long the session lasts if nobody uses it, or 0 if there is none. It does not

@@ -1,6 +1,6 @@
-"""A break loses neither cart nor login, on a server whose policy nobody has changed."""
+"""A break loses neither cart nor login, and a preset shortens no more than it must."""
 
-from apps import App, Browser
+from apps import NAMESPACE, App, Browser
 from cases import DAY
 
 from .case import StoreCase, not_for
@@ -37,3 +37,19 @@ class Lifetimes(StoreCase):
             self.assertEqual(late_visitor.sees("cart"), (None, None))
             self.advance(DAY)
             self.assertIsNone(late_user.user)
+
+    @not_for("recipe")  # which sends its lifetime as the absolute timeout, with any policy
+    def test_enforced_idle_timeout_leaves_active_sessions_their_absolute_timeout(self) -> None:
+        self.server.call("SESSION.POLICY", NAMESPACE, "SET", "idle", "10d", "abs", "28d",
+                         "anon-idle", "10d", "anon-abs", "28d", "preset", "enforce")
+        with App(self.folder, self.port, "cloakroom", self.client, kind=self.kind,
+                 more={"STORE_ROLLING": "1"}) as app:
+            visitor, user = self.browsers(app)
+            renewed = self.browsers(app)[1]
+            renewed.get("/renew")
+            for day in (9, 18, 27):
+                self.advance(9 * DAY)
+                self.assertEqual((visitor.sees("cart"), user.user, renewed.user),
+                                 ((None, "3"), "ana", "ana"), f"on day {day}")
+            self.advance(2 * DAY)
+            self.assertEqual((visitor.sees("cart"), user.user), ((None, None), None))

@@ -48,7 +48,8 @@ async function fitLifetime(session, leftMs = 0) {
     deadline - seen < seconds * 1000 - 999);
   const times = await readTimes();
   if (!endsEarly(times)) return;
-  if (session.user) {
+  // If only a preset's idle timeout is too short, ABS would shorten the login.
+  if (session.user && endsEarly({ ...times, deadline: times.abs })) {
     const age = Math.ceil((times.seen - Math.max(times.created, times.auth_at)) / 1000);
     const abs = ['ABS', Math.min(age + seconds, SECONDS_MAX)];
     await sendMerging(session, (args) => session.send('SET', args), abs);

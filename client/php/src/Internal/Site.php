@@ -288,8 +288,8 @@ final class Site
     /** Extends the session's absolute timeout if it is less than `$seconds` away. */
     public function prolong(#[\SensitiveParameter] string $id, int $seconds, \Closure $setAbsolute): void
     {
-        [$age, $left] = $this->times($id);
-        if ($left < $seconds) {
+        [$age, $left, $untilAbsolute] = $this->times($id);
+        if ($untilAbsolute < $seconds) {
             $setAbsolute($age + $seconds);
             [, $left] = $this->times($id);
         }
@@ -315,7 +315,8 @@ final class Site
     /**
      * Fetches the session's age and remaining lifetime from the server.
      *
-     * @return array{int, int} the seconds from the login to the last use, and from there to the deadline
+     * @return list<int> the seconds from the login to the last use, and from there to the deadline and to the
+     *     absolute timeout
      */
     private function times(string $id): array
     {
@@ -324,8 +325,10 @@ final class Site
         if (!$reply) {
             throw new StoreException('NOSESSION the session has ended');
         }
-        ['created' => $created, 'auth_at' => $login, 'seen' => $seen, 'deadline' => $end] = Connection::map($reply);
-        return [(int) ceil(($seen - max($login, $created)) / 1000), (int) ceil(($end - $seen) / 1000)];
+        $times = Connection::map($reply);
+        $seen = $times['seen'];
+        $spans = [$seen - max($times['auth_at'], $times['created']), $times['deadline'] - $seen, $times['abs'] - $seen];
+        return array_map(static fn (int $milliseconds): int => (int) ceil($milliseconds / 1000), $spans);
     }
 
     /** @param array<mixed> $row a user as an array, in which private property names follow a NUL byte */
