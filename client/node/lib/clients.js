@@ -93,6 +93,28 @@ function isReady(client) {
 }
 
 /**
+ * The databases of node-redis clients, which hide what `select` has chosen. The number is missing
+ * until the server has answered, or if the account may not ask.
+ * @type {WeakMap<object, {number?: number}>}
+ */
+const databases = new WeakMap();
+
+/** Asks for the client's database, unless that has been done. @param {any} client
+ * @param {() => void} onLearned called if the client's options name another database */
+function learnDatabase(client, onLearned) {
+  if (databases.has(client)) return;
+  databases.set(client, {});
+  sendToNode(client, ['CLIENT', 'INFO']).then((info) => {
+    const number = Number(/ db=(\d+)/.exec(String(info))?.[1] ?? NaN);
+    if (Number.isNaN(number) || number === (client.options?.database ?? 0)) return;
+    databases.set(client, { number });
+    onLearned();
+  }, (error) => {
+    if (!/^(NOPERM|ERR) /.test(error?.message)) databases.delete(client);
+  });
+}
+
+/**
  * Duplicates a single-server client. The copy neither reconnects nor keeps the process alive.
  * @param {any} client
  */
@@ -100,11 +122,16 @@ function duplicateNode(client) {
   if (isIoredis(client)) {
     const copy = client.duplicate({
       lazyConnect: true, retryStrategy: null, sentinelRetryStrategy: null,
+      // While ioredis 5 reconnects, only `prevCondition` has what `select` has chosen.
+      db: (client.prevCondition ?? client.condition)?.select ?? client.options.db,
     });
     return copy.on('connect', () => copy.stream.unref());
   }
   const reconnectStrategy = () => new Error('the connection has closed');
+  const database = databases.get(client)?.number;
   const copy = client.duplicate({
+    // The URL would override the database. Its other parts are among the options already.
+    ...(database !== undefined && { database, url: undefined }),
     socket: { ...client.options?.socket, reconnectStrategy },
     legacyMode: false,
     pingInterval: undefined,
@@ -171,10 +198,18 @@ function nodeRedisDriver(client) {
   }
   // Only connection pools lack `duplicate`.
   if (!client.duplicate) return { send: (_, args) => sendToNode(client, args) };
+  /** @type {unknown} */
+  let spare;
+  const dropSpare = () => {
+    if (spare) driver.leave(spare);
+  };
   const driver = withSpare(client, {
-    send: sendToNode,
+    send(target, args) {
+      learnDatabase(client, dropSpare);
+      return sendToNode(target, args);
+    },
     isOpen,
-    duplicate: () => duplicateNode(client),
+    duplicate: () => (spare = duplicateNode(client)),
     reconnect: () => close(client).then(() => client.connect()),
     isConnecting: client.isReady === false,
     hasOfflineQueue: !client.options?.disableOfflineQueue,

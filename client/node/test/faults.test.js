@@ -3,8 +3,10 @@
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { Friends, Users } = require('cloakroom-session');
+const { sendToNode } = require('../lib/clients');
+const { SideConnection } = require('../lib/sockets/side-connection');
 const { FaultProxy, cut, refuse, swallow } = require('./proxy');
-const { CLIENTS } = require('./server');
+const { ALL_CLIENTS, CLIENTS } = require('./server');
 const { call, login, put, read, renew, site } = require('./site');
 
 const ANA = { cart: 1, passport: { user: 'ana' } };
@@ -102,6 +104,22 @@ for (const kind of Object.keys(CLIENTS)) {
     await patiently(() => send('PING'));
     proxy.spoil('SESSION.PUT', cut);
     await patiently(() => store.set('id', ANA));
+  });
+}
+
+for (const kind of Object.keys(ALL_CLIENTS)) {
+  test(`the store's own connections keep the selected database with ${kind}`, async (t) => {
+    const { proxy, store, client, send } = await faultySite(t, { kind, timeout: 300 });
+    const promising = client.options.legacyMode ? client.v4 : client;
+    await patiently(() => promising.select(1));
+    await patiently(() => send('SESSION.DATABASE', 'shop', 1));
+    await patiently(() => store.set('id', ANA));
+    proxy.spoil('SESSION.GET', swallow);
+    await assert.rejects(store.get('id'), /timed out/);
+    assert.equal((await patiently(() => store.get('id'))).cart, 1);
+    const side = new SideConnection(client, 10000);
+    t.after(() => side.close());
+    assert.match(String(await side.run((copy) => sendToNode(copy, ['CLIENT', 'INFO']))), / db=1 /);
   });
 }
 

@@ -77,6 +77,28 @@ class Prepend(Fpm):
         self.serve()
         self.assertEqual((self.page("session_start();" + DEVICES), self.log()), ("1", ""))
 
+    def test_each_site_uses_its_database_also_on_a_shared_persistent_connection(self) -> None:
+        self.serve()
+        for name, database in (("staging", 1), ("production", 0)):
+            self.place.call("SESSION.DATABASE", name, database)
+        for persistent in (0, 1):
+            for query in ("staging&database=1", "production", "staging&database=1",
+                          "production&database=0"):
+                path = f"{self.path}&persistent={persistent}&namespace={query}"
+                self.assertEqual(self.page(f"""session_start(['save_path' => '{path}']);
+                    $_SESSION['n'] = 1; session_write_close(); echo 'saved';"""), "saved")
+        self.assertEqual(self.log(), "")
+        self.page(f"session_start(['save_path' => '{self.path}&namespace=production&database=1']);")
+        self.assertIn("WRONGDB", self.log())
+
+    def test_account_that_may_not_select_stays_on_database_0_with_a_warning(self) -> None:
+        self.place.call("ACL", "SETUSER", "web", "on", ">pw", "+@session", "+echo", "ns:shop")
+        self.path += "&auth[]=web&auth[]=pw&database=2"
+        self.serve()
+        self.page(LOGIN)
+        self.assertEqual(self.session(), "uid|i:7;")
+        self.assertIn("lacks +select", self.log())
+
     def test_save_path_errors_name_the_fault_but_not_the_password(self):
         self.serve()
         for path, fault in (("?", "name a server"), ("/tmp?", "parameter namespace"),
@@ -91,11 +113,11 @@ class Prepend(Fpm):
         self.assertNotIn("for-tests", self.log())
 
     def test_settings_that_are_ignored_are_logged(self):
-        self.path += f"&weight=2&prefix=a&database=1&usr=b, {self.path}"
+        self.path += f"&weight=2&prefix=a&usr=b, {self.path}"
         self.serve("redis.session.compression=zstd", "redis.session.compression_level=9",
                    "redis.session.lock_release_cmd=DELEX")
         self.page(LOGIN)
         self.assertEqual(self.session(), "uid|i:7;")
-        for name in ("weight", "prefix", "database", "usr", "all servers", "compression,",
+        for name in ("weight", "prefix", "usr", "all servers", "compression,",
                      "compression_level", "lock_release_cmd"):
             self.assertEqual(self.log().count(name), 1, name)

@@ -25,6 +25,7 @@ final class SavePath
     /** @var array<mixed> */
     private readonly array $parameters;
     private readonly bool $hasMoreServers;
+    private bool $lacksSelect = false;
 
     public function __construct(#[\SensitiveParameter] public readonly string $text)
     {
@@ -50,28 +51,11 @@ final class SavePath
         if (!extension_loaded('redis')) {
             throw new \RuntimeException('The prepend file needs the extension phpredis');
         }
-        $address = $this->address;
-        $given = $this->parameters;
-        $host = isset($address['host']) ? ($address['scheme'] ?? 'tcp') . '://' . trim($address['host'], '[]') : null;
-        $method = self::isOn($given['persistent'] ?? '') ? 'pconnect' : 'connect';
         $redis = new \Redis();
-        $isConnected = $redis->$method(
-            $host ?? $address['path'],
-            $host ? $address['port'] ?? 6379 : 0,
-            (float) ($given['timeout'] ?? self::TIMEOUT_SECONDS),
-            $given['persistent_id'] ?? null,
-            (int) ($given['retry_interval'] ?? 0),
-            (float) ($given['read_timeout'] ?? self::TIMEOUT_SECONDS),
-            array_filter(['auth' => $given['auth'] ?? null, 'stream' => $given['stream'] ?? null]),
-        );
-        if (!$isConnected) {
-            throw new \RedisException('Cannot connect to the server of session.save_path');
-        }
-        if (($given['database'] ?? -1) >= 0 && $this->usesDatabase()) {
-            $isSelected = $redis->select((int) $given['database']);
-            if (!$isSelected) {
-                throw self::invalid("database: {$redis->getLastError()}");
-            }
+        $this->open($redis);
+        // A persistent connection is still on the database that its last user has selected.
+        if ($this->database() > 0 || $this->isPersistent()) {
+            $this->select($redis);
         }
         return $redis;
     }
@@ -86,7 +70,7 @@ final class SavePath
         $names = array_diff(array_keys($this->parameters), self::TEXTS, self::NUMBERS, self::OTHERS);
         $unused = array_filter([
             'prefix' => !$this->takeOver && isset($this->parameters['prefix']),
-            'database' => !$this->usesDatabase() && ($this->parameters['database'] ?? 0) > 0,
+            'database (the account lacks +select)' => $this->lacksSelect && $this->database() > 0,
             'weight' => ($this->parameters['weight'] ?? '1') !== '1',
             'all servers but the first' => $this->hasMoreServers,
             'the credentials before the host' => isset($this->address['user']),
@@ -116,10 +100,57 @@ final class SavePath
         }
     }
 
-    /** Sessions are in no database, but locks and the keys of a migration are. */
-    private function usesDatabase(): bool
+    private function open(\Redis $redis): void
     {
-        return $this->takeOver || (int) Settings::get('locking_enabled');
+        $address = $this->address;
+        $given = $this->parameters;
+        $host = isset($address['host']) ? ($address['scheme'] ?? 'tcp') . '://' . trim($address['host'], '[]') : null;
+        $method = $this->isPersistent() ? 'pconnect' : 'connect';
+        $isConnected = $redis->$method(
+            $host ?? $address['path'],
+            $host ? $address['port'] ?? 6379 : 0,
+            (float) ($given['timeout'] ?? self::TIMEOUT_SECONDS),
+            $given['persistent_id'] ?? null,
+            (int) ($given['retry_interval'] ?? 0),
+            (float) ($given['read_timeout'] ?? self::TIMEOUT_SECONDS),
+            array_filter(['auth' => $given['auth'] ?? null, 'stream' => $given['stream'] ?? null]),
+        );
+        if (!$isConnected) {
+            throw new \RedisException('Cannot connect to the server of session.save_path');
+        }
+    }
+
+    private function isPersistent(): bool
+    {
+        return self::isOn($this->parameters['persistent'] ?? '');
+    }
+
+    private function database(): int
+    {
+        return max(0, (int) ($this->parameters['database'] ?? 0));
+    }
+
+    /** An account that may not select stays on database 0, unless a migration or locks need the keys of another. */
+    private function select(\Redis $redis): void
+    {
+        try {
+            $error = $redis->select($this->database()) ? null : (string) $redis->getLastError();
+        } catch (\RedisException $e) {
+            $error = str_starts_with($e->getMessage(), 'NOPERM') ? $e->getMessage() : throw $e;
+        }
+        if ($error === null) {
+            return;
+        }
+        $needsKeys = $this->database() > 0 && ($this->takeOver || (int) Settings::get('locking_enabled'));
+        if ($needsKeys || !str_starts_with($error, 'NOPERM')) {
+            throw self::invalid("database: $error");
+        }
+        $this->lacksSelect = true;
+        if ($this->database() > 0) {
+            // phpredis has recorded the refused database, and would select it when it reconnects.
+            $redis->close();
+            $this->open($redis);
+        }
     }
 
     /**
