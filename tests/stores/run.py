@@ -22,8 +22,8 @@ import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
 from contract import (  # noqa: E402
-    bearer, browsers, declarations, earlier_logins, full_disk, history, impersonation, lifetimes,
-    logins, pairs, passive, phones, refusals, server_version, unknown_logins, updates)
+    bearer, browsers, databases, declarations, earlier_logins, full_disk, history, impersonation,
+    lifetimes, logins, pairs, passive, phones, refusals, server_version, unknown_logins, updates)
 from recorded import logins as recorded, recording  # noqa: E402
 from walks import planted, suite  # noqa: E402
 
@@ -87,6 +87,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
                      lifetimes.Lifetimes, full_disk.FullDisk):
             found[prefix + base.__name__] = base, ours | store
         if "package" in about:
+            found[prefix + "Databases"] = databases.Databases, ours | store
             found[prefix + "ServerVersion"] = server_version.ServerVersion, ours | store
             found[prefix + "Refusals"] = refusals.Refusals, ours | store
             found[prefix + "UnknownLogins"] = unknown_logins.UnknownLogins, ours | store

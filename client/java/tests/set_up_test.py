@@ -85,7 +85,7 @@ class Settings(ShopCase):
     def test_startup_warns_about_missing_permissions_and_ignored_settings(self) -> None:
         ignored = {"spring.session.redis.cleanup-cron": "0 0 * * * *",
                    "spring.session.data.redis.configure-action": "notify-keyspace-events",
-                   "spring.session.data.redis.namespace": "old", "spring.data.redis.database": 1}
+                   "spring.session.data.redis.namespace": "old"}
         self.place.call(*ACCOUNT, "-session.read", "-session.update")
         logged = len(self.app.log())
         app = self.other_app("lettuce+unindexed+customized", settings=AS_SHOP | ignored)
@@ -101,6 +101,14 @@ class Settings(ShopCase):
             self.assertIn("+session.update", error)
         calls(admin, ["Expire", stub])
         self.assertIsNone(browser.user)
+
+    def test_all_connections_use_the_configured_database(self) -> None:
+        self.place.call("SESSION.DATABASE", "shop", 1)
+        self.addCleanup(self.place.call, "SESSION.DATABASE", "shop", "ANY")
+        for client in ("lettuce", "jedis"):
+            with self.subTest(client), start(self.place.port, f"{client}+sockets",
+                                             settings={"spring.data.redis.database": 1}) as app:
+                use_all(self, Browser(app), client)
 
     def test_lettuce_works_with_resp2_and_jedis_with_resp3(self) -> None:
         for client, is_resp3 in (("lettuce+resp2", False), ("jedis+resp3", True)):

@@ -94,4 +94,4 @@ class NamespaceCheckTest(unittest.TestCase):
     def test_namespace_warning_is_logged_without_the_installed_app(self):
         with self.assertLogs("cloakroom") as logs:
             SessionStore()
-        self.assertIn("The database number 1 does not apply", logs.output[0])
+        self.assertIn("The database number 1 gives this site no sessions", logs.output[0])

@@ -86,14 +86,16 @@ def _check_namespace(**_: Any) -> list[Any]:
         return []
     pool = getattr(_redis_client(), "connection_pool", None)
     if database := int(getattr(pool, "connection_kwargs", {}).get("db") or 0):
-        setting = f"The database number {database}"
+        problem = (f"The database number {database} gives this site no sessions of its own. A site "
+                   "on another database without a namespace shares them, or one of the two gets "
+                   "WRONGDB.")
     elif settings.CACHES.get(settings.SESSION_CACHE_ALIAS, {}).get("KEY_PREFIX"):
-        setting = "The cache's KEY_PREFIX"
+        problem = ("The cache's KEY_PREFIX does not apply to sessions. All sites without a "
+                   "namespace of their own share their sessions and users.")
     else:
         return []
     return [checks.Warning(
-        f"{setting} does not apply to sessions. All sites without a namespace of their own share "
-        "their sessions and users.", id="cloakroom.W001",
+        problem, id="cloakroom.W001",
         hint='Set CLOAKROOM["NAMESPACE"]. A new name logs everybody out; one site can keep its '
              'sessions with "django".')]
 

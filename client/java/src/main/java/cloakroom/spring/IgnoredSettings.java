@@ -24,7 +24,6 @@ record IgnoredSettings(ApplicationContext context, Binder binder) {
         checkProperty(prefix + "namespace", "", NAMESPACE);
       }
     }
-    checkProperty("spring.data.redis.database", "0", NAMESPACE);
     checkBeans("RedisSessionExpirationStore", EXPIRY);
     checkBeans("config.ConfigureRedisAction", EVENTS);
     for (String name :
