@@ -95,23 +95,26 @@ function isReady(client) {
 /**
  * The databases of node-redis clients, which hide what `select` has chosen. The number is missing
  * until the server has answered, or if the account may not ask.
- * @type {WeakMap<object, {number?: number}>}
+ * @type {WeakMap<object, {number?: number, asking?: Promise<void>}>}
  */
 const databases = new WeakMap();
 
-/** Asks for the client's database, unless that has been done. @param {any} client
+/** Asks for the client's database once, and returns a promise meanwhile. @param {any} client
  * @param {() => void} onLearned called if the client's options name another database */
 function learnDatabase(client, onLearned) {
-  if (databases.has(client)) return;
-  databases.set(client, {});
-  sendToNode(client, ['CLIENT', 'INFO']).then((info) => {
+  if (databases.has(client)) return databases.get(client)?.asking;
+  const asking = sendToNode(client, ['CLIENT', 'INFO']).then((info) => {
+    databases.set(client, {});
     const number = Number(/ db=(\d+)/.exec(String(info))?.[1] ?? NaN);
     if (Number.isNaN(number) || number === (client.options?.database ?? 0)) return;
     databases.set(client, { number });
     onLearned();
   }, (error) => {
-    if (!/^(NOPERM|ERR) /.test(error?.message)) databases.delete(client);
+    if (/^(NOPERM|ERR) /.test(error?.message)) databases.set(client, {});
+    else databases.delete(client);
   });
+  databases.set(client, { asking });
+  return asking;
 }
 
 /**
@@ -205,7 +208,8 @@ function nodeRedisDriver(client) {
   };
   const driver = withSpare(client, {
     send(target, args) {
-      learnDatabase(client, dropSpare);
+      const asking = learnDatabase(client, dropSpare);
+      if (asking && target === client) return asking.then(() => sendToNode(target, args));
       return sendToNode(target, args);
     },
     isOpen,
