@@ -98,6 +98,7 @@ class Laravel(LaravelCase):
         self.page(self.LOGIN)
         with self.place.with_full_memory():
             self.assertEqual(self.page("return Auth::id();", padding="x" * 500), "ana")
+            self.assertIsNone(self.page("return Auth::id();", Browser(self.app)))
 
     def test_device_list_shows_addresses_and_binding(self) -> None:
         config = json.dumps({"session.cloakroom.record_addresses": True})

@@ -101,4 +101,7 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
     return new stdClass();
 });
 
+// The tests' probe must not count as a page, whose URL would be a write.
+config(['session.cloakroom.previous_url' => $request->path() !== 'me']);
+
 PHP_SAPI === 'cli' ? require __DIR__ . '/worker.php' : $kernel->terminate($request, $kernel->handle($request)->send());

@@ -25,7 +25,7 @@ final class RequestState
     private const MAX_COOKIE_LAG_SECONDS = 60;
     private const NO_FLASH = ['old' => [], 'new' => []];
     private const CSRF_COOKIE = 'XSRF-TOKEN';
-    private const NOT_WORTH_STORING = ['_token', self::COOKIE_SENT, self::RELINK];
+    private const NOT_WORTH_STORING = ['_token', '_previous', self::COOKIE_SENT, self::RELINK];
 
     /** Whether the response is complete, so that no more cookies can be set. */
     public bool $answered = false;
@@ -33,6 +33,8 @@ final class RequestState
     public bool $exposed = false;
     /** Whether a shared cache may store the response, in which case the cookie is not extended. */
     public bool $public = false;
+    /** Whether the response is a page to which back() can lead, so that its URL is worth a new session. */
+    public bool $isPage = false;
     /** The new session id that getId() has returned for a login that is not saved yet. */
     public ?string $nextId = null;
     /** The id of a login in this request, unless the application has read it. See IdChangeKind::None. */

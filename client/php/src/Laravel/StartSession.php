@@ -61,6 +61,8 @@ final class StartSession extends \Illuminate\Session\Middleware\StartSession
         $state = $session->requestState();
         if ($state !== null) {
             $state->public = self::isPublic($response);
+            $state->isPage = $response->isOk() && !$state->public
+                && str_starts_with($response->headers->get('Content-Type', 'text/html'), 'text/html');
         }
     }
 

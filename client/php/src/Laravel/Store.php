@@ -295,6 +295,8 @@ final class Store extends \Illuminate\Session\Store
         } elseif ($state->isWorthStoring($this->attributes)) {
             $session->admitLatePage();
             $this->unanswered()->commit($this->attributes);
+        } elseif ($state->isPage && isset($this->attributes['_previous'])) {
+            $this->commitPreviousUrl($state);
         }
         $state->linkCookies($recallers, $this->attributes);
         $state->reencrypt();
@@ -409,6 +411,19 @@ final class Store extends \Illuminate\Session\Store
                 throw $e;
             }
             return false;
+        }
+    }
+
+    /** Begins a visitor's session for back(), unless the request is late or the server lacks room. */
+    private function commitPreviousUrl(RequestState $state): void
+    {
+        if ($state->answered || $state->session->leavesCookie()) {
+            return;
+        }
+        try {
+            $state->commit($this->attributes);
+        } catch (StoreException $e) {
+            $e->throwUnless('OOM', 'QUOTA', StoreException::DISK_FULL);
         }
     }
 
