@@ -12,6 +12,7 @@
 #include "store/base/format.h"
 #include "store/base/log.h"
 #include "store/keyspace/restore_mark.h"
+#include "store/sessions/session_space.h"
 
 namespace cloakroom {
 namespace {
@@ -20,6 +21,9 @@ double KiloBytes(uint64_t bytes) { return static_cast<double>(bytes) / 1024; }
 
 /// Where writes fail without maxmemory.
 size_t ThresholdOf(size_t heap_limit) { return heap_limit / 4 * 3; }
+
+/// Whether data is too large to have been written under this threshold.
+bool HasOutgrown(size_t needed, size_t threshold) { return needed > threshold + threshold / 16; }
 
 /// Estimates the memory available to the tables, from `limit` or, if that is 0, from the machine's
 /// memory.
@@ -65,12 +69,18 @@ ServerProcess::MachineLimit ServerProcess::DecideMachineLimit() {
     return MachineLimit::kApplies;
   memory_meter_.Measure();
   const size_t needed = shard_.budget().Needed();
-  if (needed < ThresholdOf(heap_limit) / 5 * 4) return MachineLimit::kApplies;
+  // Crawlers keep a server at its threshold, and a restart must not lift that bound.
+  const size_t threshold = ThresholdOf(heap_limit);
+  const size_t unused = shard_.evictor().options().anonymous == AnonymousEviction::kNone
+                            ? 0
+                            : shard_.keys().sessions().UnusedBytes();
+  if (needed < threshold / 5 * 4 + unused && !HasOutgrown(needed, threshold))
+    return MachineLimit::kApplies;
   Log(LogLevel::kWarning,
       "maxmemory is not set, and the data takes {} bytes. That is near or above the {} bytes that "
       "are safe in this machine's memory, so the server does not limit its memory. Add memory, or "
       "set maxmemory",
-      needed, ThresholdOf(heap_limit));
+      needed, threshold);
   return MachineLimit::kWaived;
 }
 
@@ -79,14 +89,13 @@ size_t ServerProcess::ReadHeapLimit() {
 }
 
 void ServerProcess::WatchMemory() {
-  constexpr uint64_t kOutgrownPart = 16;
   memory_meter_.WatchBacklog();
   has_started_ = true;
   // A replica takes all that its primary has. If that is too much, it must still accept writes
   // after its promotion.
   const MemoryBudget& budget = shard_.budget();
   if ((shard_.following() || shard_.time_held()) && budget.limit() != budget.planned_limit() &&
-      budget.Needed() > budget.limit() + budget.limit() / kOutgrownPart)
+      HasOutgrown(budget.Needed(), budget.limit()))
     machine_limit_ = MachineLimit::kUndecided;
   if (DefersMachineLimit() != (machine_limit_ == MachineLimit::kUndecided)) ApplyMemoryOptions();
 }

@@ -96,8 +96,27 @@ Evictor::Outcome Evictor::FreeMemory(MemoryLimit limit, size_t bytes, TimeMs now
 
 bool Evictor::MayEvict(MemoryLimit limit) const {
   if (HasRestoreMark(keys_)) return false;
-  return EvictsKeys(limit) || (limit == MemoryLimit::kAllForSession && MayEvictUnused()) ||
+  return EvictsKeys(limit) || EvictsUnused(limit) ||
          (limit != MemoryLimit::kKeys && (evicts_all_anonymous() || history_.HasRecords()));
+}
+
+bool Evictor::EvictsUnused(MemoryLimit limit) const {
+  return limit != MemoryLimit::kKeys && MayEvictUnused() &&
+         (limit == MemoryLimit::kAllForSession || FloodBytes() > 0);
+}
+
+// A login may also write a key or a row, such as a rate limiter's counter, so crawlers must not
+// keep all memory. The share that they do keep protects login forms from a growing queue.
+size_t Evictor::FloodBytes() const {
+  constexpr size_t kKeptPart = 8;
+  if (options_.anonymous != AnonymousEviction::kUnused) return 0;
+  const size_t unused = keys_.sessions().UnusedBytes();
+  return unused - std::min<size_t>(unused, budget_.limit() / kKeptPart);
+}
+
+bool Evictor::IsStuck() const {
+  if (!budget_.limited() || !budget_.IsOver() || history_.HasRecords()) return false;
+  return stuck_ || !((options_.enabled && evicts_entries()) || EvictsUnused(MemoryLimit::kAll));
 }
 
 // Far above the limit, ending all unused sessions would not help a write. Sessions never take twice
@@ -121,7 +140,7 @@ bool Evictor::EvictOne(MemoryLimit limit, TimeMs now, Commit commit) {
   if (EvictsKeys(limit) &&
       (is_random ? EvictAny(limit, now, commit) : EvictBest(limit, now, commit)))
     return true;
-  return limit == MemoryLimit::kAllForSession && MayEvictUnused() && EvictUnused(now, commit);
+  return EvictsUnused(limit) && EvictUnused(limit, now, commit);
 }
 
 bool Evictor::EvictHistoryOrSession(TimeMs now, Commit commit) {
@@ -129,7 +148,7 @@ bool Evictor::EvictHistoryOrSession(TimeMs now, Commit commit) {
   if (evicts_all_anonymous() && !SparesAnonymous() &&
       (EvictCrowded(now, commit) || EvictSession(now, commit)))
     return true;
-  return history_.Evict(HistoryRank::kRevocation, commit);
+  return !EvictsUnused(MemoryLimit::kAll) && history_.Evict(HistoryRank::kRevocation, commit);
 }
 
 // Revocation records can fill all free memory for months. Each write would then evict the only
@@ -144,9 +163,8 @@ bool Evictor::SparesAnonymous() const {
 
 size_t Evictor::EvictableSessionBytes(MemoryLimit limit) const {
   if (evicts_all_anonymous()) return keys_.sessions().AnonymousBytes();
-  const bool evicts_unused =
-      options_.anonymous == AnonymousEviction::kUnused && limit == MemoryLimit::kAllForSession;
-  return evicts_unused ? keys_.sessions().UnusedBytes() : 0;
+  if (options_.anonymous != AnonymousEviction::kUnused || limit == MemoryLimit::kKeys) return 0;
+  return limit == MemoryLimit::kAllForSession ? keys_.sessions().UnusedBytes() : FloodBytes();
 }
 
 bool Evictor::NeedsDeadline() const { return options_.policy <= EvictionPolicy::kVolatileTtl; }
@@ -302,12 +320,15 @@ bool Evictor::EvictSession(TimeMs now, Commit commit) {
   return true;  // All eviction candidates were stale, so the next call looks for new ones.
 }
 
-bool Evictor::EvictUnused(TimeMs now, Commit commit) {
+bool Evictor::EvictUnused(MemoryLimit limit, TimeMs now, Commit commit) {
   const SessionSpace& sessions = keys_.sessions();
   const auto [key, is_searching] = sessions.quotas().unused().FindOldest(
       now, [this](const SessionKey& each) { return !IsProtected(each.position()); });
-  if (key) EndSession(*key, sessions.Find(*key, now).view, now, commit);
-  return key || is_searching;
+  if (!key) return is_searching;
+  const SessionView session = sessions.Find(*key, now).view;
+  if (limit != MemoryLimit::kAllForSession && now < session.first_minute_end()) return false;
+  EndSession(*key, session, now, commit);
+  return true;
 }
 
 // A namespace that hits its quota loses its anonymous sessions before any other namespace does.

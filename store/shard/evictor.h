@@ -34,7 +34,7 @@ enum class EvictionPolicy : uint8_t {
 enum class AnonymousEviction : uint8_t {
   kNone,
   kAll,     // least recently used first, before any key
-  kUnused,  // see SessionView::unused; oldest first, after keys, and only for a session's write
+  kUnused,  // see SessionView::unused; oldest first, after keys
 };
 
 /// Evicts entries until memory is within its limit. Runs only on a primary. Each eviction is logged
@@ -63,7 +63,7 @@ class Evictor {
     return options_.policy != EvictionPolicy::kNone &&
            (options_.enabled || limit == MemoryLimit::kKeys);
   }
-  /// Whether any key or session may be evicted for MemoryLimit::kAll.
+  /// Whether any key, or any session that is in use, may be evicted.
   [[nodiscard]] bool evicts_entries() const {
     return options_.policy != EvictionPolicy::kNone || evicts_all_anonymous();
   }
@@ -95,10 +95,7 @@ class Evictor {
                                    Commit commit);
 
   /// Whether memory is over its limit, and the last attempt has found nothing to evict.
-  [[nodiscard]] bool IsStuck() const {
-    const bool has_nothing = stuck_ || !(options_.enabled && evicts_entries());
-    return budget_.limited() && budget_.IsOver() && has_nothing && !history_.HasRecords();
-  }
+  [[nodiscard]] bool IsStuck() const;
   /// About how much memory the sessions take that may be evicted for `limit`. O(namespaces).
   [[nodiscard]] size_t EvictableSessionBytes(MemoryLimit limit = MemoryLimit::kAllForSession) const;
 
@@ -134,6 +131,9 @@ class Evictor {
   }
   [[nodiscard]] int64_t IterationUs() const;
   [[nodiscard]] bool MayEvict(MemoryLimit limit) const;
+  [[nodiscard]] bool EvictsUnused(MemoryLimit limit) const;
+  /// The memory of unused sessions that gives way to any write, and to revocation records.
+  [[nodiscard]] size_t FloodBytes() const;
   [[nodiscard]] bool EvictOne(MemoryLimit limit, TimeMs now, Commit commit);
   [[nodiscard]] bool EvictHistoryOrSession(TimeMs now, Commit commit);
   [[nodiscard]] bool SparesAnonymous() const;
@@ -141,7 +141,7 @@ class Evictor {
   [[nodiscard]] bool EvictBest(MemoryLimit limit, TimeMs now, Commit commit);
   [[nodiscard]] bool EvictAny(MemoryLimit limit, TimeMs now, Commit commit);
   [[nodiscard]] bool EvictSession(TimeMs now, Commit commit);
-  [[nodiscard]] bool EvictUnused(TimeMs now, Commit commit);
+  [[nodiscard]] bool EvictUnused(MemoryLimit limit, TimeMs now, Commit commit);
   [[nodiscard]] bool EvictCrowded(TimeMs now, Commit commit);
   void EndSession(const SessionKey& key, const SessionView& session, TimeMs now, Commit commit);
   /// How long the token of an evicted session stays a tombstone.

@@ -100,6 +100,15 @@ std::string PlainHelp(const CLI::App* app, const std::string& name, CLI::AppForm
                      footer.empty() ? "" : '\n' + footer + '\n');
 }
 
+/// Whether an option has taken --dry-run as its value, so that the command would really run.
+bool HasLostDryRun(const CLI::App& app) {
+  for (const CLI::Option* const option : app.get_options())
+    if (!option->get_positional() && std::ranges::count(option->results(), "--dry-run") > 0)
+      return app.get_option_no_throw("--dry-run") != nullptr;
+  return std::ranges::any_of(app.get_subcommands(),
+                             [](const CLI::App* command) { return HasLostDryRun(*command); });
+}
+
 }  // namespace
 
 void UsePlainHelp(CLI::App& app) {
@@ -141,7 +150,9 @@ std::optional<int> ParseArguments(CLI::App& app, const std::vector<std::string>&
   } catch (const CLI::ParseError& error) {
     return ReportParseError(app, error);
   }
-  return std::nullopt;
+  if (!HasLostDryRun(app)) return std::nullopt;
+  ReportMissingValues(app);
+  return 2;
 }
 
 }  // namespace cloakroom

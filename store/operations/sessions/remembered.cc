@@ -150,7 +150,7 @@ Result<std::optional<IssuedSecret>> RememberSession(const SessionSpace& space,
   // A replacement can add only the few bytes of a later time, and must lock out the old secret.
   const bool may_exceed_quota = device.remembered.has_value();
   const Namespace& ns = space.NamespaceOf(session);
-  TimeMs idle_ms = 0;
+  TimeMs idle_ms = request.for_ms;
   TimeMs abs_ms = now - session.abs_start + request.for_ms;
   CutToPreset(space.PolicyOf(&ns), /*is_anonymous=*/false, idle_ms, abs_ms);
   std::optional<std::string> secret;
@@ -170,6 +170,7 @@ Result<std::optional<IssuedSecret>> RememberSession(const SessionSpace& space,
       device.remembered = {0, hash, std::max<TimeMs>(now - session.created, 0), sealed};
     }
     device.remembered->until = std::max<TimeMs>(session.abs_start + abs_ms - session.created, 1);
+    space.namespaces().RecordTimeouts(ns, idle_ms, abs_ms);
   }
   const DeviceChange change(found.key, session.version, device);
   if (space.PolicyOf(&ns).quota.any() && !may_exceed_quota)

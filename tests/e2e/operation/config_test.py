@@ -146,6 +146,7 @@ class MissingValues(FileCase):
         for line, said in (("-a -n 1 PING", "--pass needs a value"),
                            ("-n --raw PING", "option --raw"), ("-a --hunter2 PING", "PONG"),
                            ("cluster set --role --multi split", "option --multi"),
+                           ("sessions revoke shop ana --reason --dry-run", "option --dry-run"),
                            ("-a --hunter2 GET", "wrong number")):
             ended = subprocess.run([*tool, *line.split()], capture_output=True, text=True,
                                    timeout=60, check=False)

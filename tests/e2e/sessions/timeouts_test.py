@@ -71,6 +71,14 @@ class Warns(InFolder):
         client.call("SESSION.POLICY", "shop", "SET", "max", 6)
         self.assertIn("sessions_timeouts", warnings(client))
 
+    def test_remembered_login_beyond_a_chosen_timeout_warns(self) -> None:
+        client = self.start()
+        client.call("SESSION.POLICY", "shop", "SET", "abs", 3600)
+        token = client.call("SESSION.CREATE", "shop", "ana")[1]
+        self.assertNotIn("sessions_timeouts", warnings(client))
+        client.call("SESSION.REMEMBER", token, WEEK)
+        self.assertIn("sessions_timeouts", warnings(client))
+
     def test_each_remedy_ends_the_warning(self) -> None:
         client = self.start()
         for remedy in ("preset", "enforce"), ("abs", "default"), ("abs", WEEK):

@@ -126,6 +126,17 @@ class MachineMemory(MachineCase):
         self.assert_only_warns(*self.start(folder=folder, under=self.small_machine()))
 
     @slow
+    def test_a_restart_after_a_flood_keeps_the_bound(self) -> None:
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        server, client = self.start(folder=folder, under=self.small_machine())
+        while figure(client, "evicted_keys") == 0:
+            self.assertFalse(refusals(client, [save(next(IDS), 4000) for _ in range(200)]))
+        server.stop()
+        _, client = self.start(folder=folder, under=self.small_machine())
+        self.assertGreater(figure(client, "used_memory"), 0.8 * THRESHOLD)
+        wait_for(lambda: figure(client, "maxmemory_effective") == THRESHOLD)
+
+    @slow
     def test_a_replica_with_too_much_data_accepts_writes_after_its_promotion(self) -> None:
         source, primary = self.start("--save", "")
         options = ("--replicaof", "127.0.0.1", source.port)

@@ -48,7 +48,7 @@ class SessionModel {
   std::vector<Session> sessions_;
   Words used_ids_;
   std::map<std::string, std::string> reasons_;  // why each session ended, keyed by its last id
-  std::string idle_ = "1800";                   // the policy's idle timeout
+  std::string idle_ = "86400";                  // the policy's idle timeout
 };
 
 }  // namespace cloakroom

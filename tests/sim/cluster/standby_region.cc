@@ -237,7 +237,10 @@ class Regions {
   }
 
   void StartRegion() {
-    for (Host* const host : region_) host->starts_ms = host->hangs_until_ms = 0;
+    for (Host* const host : region_) {
+      host->hangs_until_ms = 0;
+      if (!host->runs()) host->starts_ms = 0;  // A running one would restart at its next kill.
+    }
   }
 
   /// Keeps a standby away until the log has moved on. Returns during its full resync, or when it

@@ -114,7 +114,7 @@ TEST_F(UnusedSessionsTest, AWriteFailsIfOnlySparedSessionsAreLeft) {
   EXPECT_EQ(Evicted(), 0U);
 }
 
-TEST_F(UnusedSessionsTest, OnlyASessionsWriteEvicts) {
+TEST_F(UnusedSessionsTest, OnlyASessionsWriteEvictsOneInItsFirstMinute) {
   const std::string id = Crawl(500).back();
   Limit(-5000);
   EXPECT_EQ(h.Run("SET", "key", "v"), kOom);
@@ -161,6 +161,37 @@ TEST_F(UnusedSessionsTest, AWriteDoesNotEvictItsOwnSession) {
   Limit(-5000);
   EXPECT_THAT(h.Run("SESSION.ROTATE", all[0], "USER", "ana"), HasSubstr("token"));
   EXPECT_FALSE(Lives(all[1]));
+}
+
+// A login may write a key too, as a rate limiter does.
+TEST_F(UnusedSessionsTest, AFloodGivesWayToKeysButKeepsAnEighth) {
+  Limit(4'000'000);
+  const std::vector<std::string> all = Crawl(5000);
+  h.clock.Advance(kMinuteMs);
+  EXPECT_EQ(Transaction({{"SET", "a", page}, {"SET", "b", page}}), "*2\r\n+OK\r\n+OK\r\n");
+  int keys = 0;
+  while (h.Run("SET", std::to_string(keys), page) != kOom) ++keys;
+  EXPECT_GT(keys, 2000);
+  EXPECT_NEAR(static_cast<double>(space().UnusedBytes()),
+              static_cast<double>(options.limit_bytes) / 8, 50'000);
+  EXPECT_TRUE(Lives(all.back()));
+}
+
+// Laravel's store relies on these records to refuse a remember cookie.
+TEST_F(UnusedSessionsTest, AFloodDropsNoRevocationRecord) {
+  h.Run("SESSION.POLICY", "shop", "SET", "history", "3600");
+  Limit(1'000'000);
+  for (int user = 0; user < 50; ++user) {
+    h.Run("SESSION.CREATE", "shop", std::to_string(user));
+    h.Run("SESSION.REVOKE", "shop", std::to_string(user), "ALL");
+    Crawl(100);
+    h.Run("SET", "key" + std::to_string(user), "v");
+    while (!h.shard.Sweep(1000)) {
+    }
+  }
+  ASSERT_GT(Evicted(), 0U);
+  for (int user = 0; user < 50; ++user)
+    EXPECT_THAT(h.Run("SESSION.ENDED", "shop", std::to_string(user)), HasSubstr("revoked")) << user;
 }
 
 TEST_F(UnusedSessionsTest, HistoryAndEvictableKeysGoFirst) {
