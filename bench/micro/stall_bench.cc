@@ -51,6 +51,7 @@ constexpr std::string_view kRound[] = {
     "session.update web ana HANDLE AAAAAAAAAAAAAAAA FIELDS 1 role guest",
     "session.destroy {0}x",
     "session.explain {0}x replaced",
+    "session.secret web {0}",
     "session.why {0}x",
     "session.scan web",
     "session.scan web LABEL nobody",

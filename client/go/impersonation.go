@@ -64,6 +64,10 @@ func (s *Session) actAs(ctx context.Context, customer string) error {
 	if s.headersSent {
 		return ErrNoCookie
 	}
+	if err := s.findSecret(ctx); err != nil {
+		s.discardChanges()
+		return err
+	}
 	options := []any{"GRACE", 0, noReuse}
 	if customer != s.actingAs {
 		options = append(options, "META", 1, actingAsMeta, customer)

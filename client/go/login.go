@@ -109,6 +109,9 @@ func (s *Session) logIn(ctx context.Context, l *login) error {
 // storeLogin tries three steps in turn. A step that finds no session to continue returns
 // ErrNoSession, and leads to the next. Any other error, such as a lost reply, ends the login.
 func (s *Session) storeLogin(ctx context.Context, l *login) error {
+	if err := s.findSecret(ctx); err != nil {
+		return err
+	}
 	if s.hasLateSession {
 		// The login that has replaced the cookie id may be a duplicate, so joining comes first.
 		err := s.joinDuplicateFromLateSession(ctx, l)
@@ -147,15 +150,32 @@ func (s *Session) chooseID(user, purpose string) (id string, isDerived bool) {
 	return s.derivedID(user, purpose), true
 }
 
-func (s *Session) canDeriveID() bool {
-	return len(s.manager.options.Secret) > 0 && s.cookieID != ""
+// findSecret gets the secret for derived ids: the option Secret, or else the server's for the cookie
+// id. A server or an account may lack that command, and the new id is then random.
+func (s *Session) findSecret(ctx context.Context) error {
+	m := s.manager
+	if s.cookieID == "" || s.canDeriveID() {
+		return nil
+	}
+	if len(m.options.Secret) > 0 {
+		s.secret = m.options.Secret
+		return nil
+	}
+	reply, err := m.call(ctx, "SESSION.SECRET", m.namespace, s.cookieID)
+	if _, isReply := errors.AsType[serverError](err); isReply {
+		return nil
+	}
+	s.secret = []byte(asString(reply))
+	return err
 }
+
+func (s *Session) canDeriveID() bool { return len(s.secret) > 0 }
 
 // derivedID returns the id that all requests with this cookie id and this form compute. The purpose
 // keeps the ids of a login, a Reauth and an impersonation apart.
 func (s *Session) derivedID(user, purpose string) string {
 	form := []string{s.manager.namespace, s.cookieID, user, s.httpRequest.Method, s.httpRequest.URL.Path}
-	mac := hmac.New(sha256.New, s.manager.options.Secret)
+	mac := hmac.New(sha256.New, s.secret)
 	fmt.Fprintf(mac, "%q %s", form, purpose)
 	return placedID(user, string(mac.Sum(nil)))
 }

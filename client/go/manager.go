@@ -26,7 +26,7 @@ type Options struct {
 	Namespace       string        // keeps the application's sessions apart from those of others
 	Lifetime        time.Duration // of an unused session and its cookie. The default is 24 hours.
 	EndsWithBrowser bool          // leaves the lifetime out of the cookie, except after LoginFor
-	Secret          []byte        // lets a login form that is sent twice make one device. Workers share it.
+	Secret          []byte        // replaces the server's secret for login forms that are sent twice
 	TakeOver        *TakeOver     // migrates sessions from the plain keys of a Redis store
 	// Cookie has the cookie's attributes. It is always HttpOnly. The defaults are the name "session",
 	// the path "/" and SameSite=Lax. It is Secure if the request has come over HTTPS, which a proxy can

@@ -22,6 +22,7 @@ type Session struct {
 	// What the request has brought.
 	cookieValue string // an id, or two with idSeparator between them
 	isBearer    bool
+	secret      []byte // from which a login derives its id, once findSecret has run
 	// cookieWasRefused is true if the cookie id had a live session that it could not open, because
 	// the id had just been replaced or the session is bound to a device.
 	cookieWasRefused   bool

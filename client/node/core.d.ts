@@ -116,8 +116,8 @@ export interface SessionsOptions extends WatchOptions, Omit<DeviceOptions, 'bind
    */
   maxAge?: number | null;
   /**
-   * A random text that all workers share. With it, a login form that is sent twice logs in one
-   * device, whichever reply the browser keeps.
+   * A random text that all workers share. It replaces the server's secret, with which a login form
+   * that is sent twice logs in one device.
    */
   secret?: string;
   /** Extracts the user from the session data, so that a data change can log in or out. */
@@ -149,8 +149,8 @@ export interface OpenOptions {
    */
   deviceCookie?: string | null;
   /**
-   * Identifies the request's form, for the option `secret`. Only the path of `url` counts, and
-   * `action` tells apart forms that share it.
+   * Identifies the request's form, so that a login can be sent twice. Only the path of `url`
+   * counts, and `action` tells apart forms that share it.
    */
   form?: { method: string; url: string; action?: string };
   /**

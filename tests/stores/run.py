@@ -23,7 +23,8 @@ import servers  # noqa: E402
 import sockets  # noqa: E402
 from contract import (  # noqa: E402
     bearer, browsers, databases, declarations, earlier_logins, full_disk, history, impersonation,
-    lifetimes, logins, pairs, passive, phones, refusals, server_version, unknown_logins, updates)
+    lifetimes, logins, no_secret, pairs, passive, phones, refusals, server_version, unknown_logins,
+    updates)
 from recorded import logins as recorded, recording  # noqa: E402
 from walks import planted, suite  # noqa: E402
 
@@ -95,6 +96,8 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
             found[prefix + "MigratedLogins"] = earlier_logins.MigratedLogins, ours | store
         if prefix and folder.name != "spring":  # Spring's store always knows the user
             found["DropInAdoptedLogins"] = earlier_logins.AdoptedLogins, ours | store
+    if folder.name in no_secret.APPLICATIONS:
+        found["NoSecret"] = no_secret.NoSecret, ours | {"kind": "managed"}
     if about.get("bearer"):
         for base in (bearer.Bearer, *[bearer.BearerBrowsers, bearer.BearerPairs] * matrix.IS_FULL):
             found[base.__name__] = base, ours | {"kind": "managed"}

@@ -91,8 +91,7 @@ final class SessionHandler extends HandlerBase implements
      * @param bool $splitBags must be true
      * @param bool $recordAddresses whether to record recent client addresses; `$meta` then runs before each read
      * @param mixed $takeover must be null. It has no class, so that Symfony does not autowire it.
-     * @param string|null $secret a random string of the application, with which a login that is sent twice makes one
-     *     device
+     * @param string|null $secret a random string, in place of the server's secret for logins that are sent twice
      * @param string|null $impersonator the key of `$_SESSION` that holds the employee while he impersonates the user
      * @param string|(\Closure(array<mixed>): ?string)|null $label the key of the user's label in `$_SESSION`, an
      *     attribute of Symfony's user, or a function that finds it

@@ -129,6 +129,7 @@ class Impersonation(Login):
         acting_as = "" if user == self.user else user
         new = self._snapshot(data)
         old_lifetime = self._saved.lifetime
+        yield from self._fetch_secrets(self.user, filter(None, [self.token]))
         token = self._switch_token(user)
         meta = {ACTING_AS: acting_as} if acting_as or ACTING_AS in self._login_meta_names else {}
         rotate = self._repeatable_rotation(
@@ -143,7 +144,7 @@ class Impersonation(Login):
     def _switch_token(self, user: str) -> str:
         """Both requests of a double click derive the same token. The server then confirms the
         second rotation as a repeat of the first, so the browser may keep either reply."""
-        secret = self.store.secret()
+        secret = self.token and self._secret_of(self.token)
         if not secret or not self.token:
             return self._random_token(self.user)
         return self.store.tokens.derived(self.user, secret, self.store.namespace, self.token,

@@ -12,7 +12,7 @@ The rule "a lost reply logs nobody out" takes four steps:
 import contextlib
 import functools
 import secrets
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from . import _login_marker
@@ -53,10 +53,11 @@ class Issuer(Record, DeviceState):
     _anonymous_cookie_id: str | None = None
     _browsers_token: str | None = None  # The token that the response need not send again.
     _take_over: TakeOver | None = None
+    _servers_secrets: Mapping[str, bytes | None] = {}  # What `_fetch_secrets` has got, by token.
 
     def __getstate__(self) -> dict[str, Any]:
-        """Copies and pickles of a session do not contain the request's headers."""
-        return vars(self) | {"find_header": None}
+        """Copies and pickles of a session contain neither the request's headers nor secrets."""
+        return vars(self) | {"find_header": None, "_servers_secrets": {}}
 
     def require_store(self) -> None:
         if self.is_skipped:
@@ -159,9 +160,22 @@ class Issuer(Record, DeviceState):
     def _followed_cookie(self) -> RequestCookie | None:
         if not self.request_cookie:
             return None
-        return RequestCookie(self.store, self.request_cookie, self.form)
+        return RequestCookie(self.store, self.request_cookie, self.form, self._secret_of)
 
     # Issuing tokens.
+
+    def _fetch_secrets(self, user: str, old_tokens: Iterable[str]) -> Plan[None]:
+        """Lets the next token of `user` derive from one of these, if the application has no secret.
+        A random token that the application has already read must stay."""
+        if self.store.secret() or user in self._reserved_tokens:
+            return
+        for token in old_tokens:
+            if token not in self._servers_secrets:
+                secret = yield from self.store.servers_secret(token)
+                self._servers_secrets = {**self._servers_secrets, token: secret}
+
+    def _secret_of(self, token: str) -> str | bytes | None:
+        return self.store.secret() or self._servers_secrets.get(token)
 
     def next_token(self, user: str) -> str:
         """Returns the token to issue to `user` at the next login, or at the first commit. That is

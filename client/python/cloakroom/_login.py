@@ -170,6 +170,8 @@ class Login(Issuer):
     def _log_in(self, user: str, new: Snapshot, is_reauth: bool) -> Plan[None]:
         self.require_cookie()
         cookie = self._followed_cookie()
+        if cookie and self.form:
+            yield from self._fetch_secrets(user, cookie.ids)
         if cookie and self._cookie_use is not CookieUse.NONE:
             try:
                 yield from self._log_in_replacing_cookie(cookie, user, new, is_reauth)

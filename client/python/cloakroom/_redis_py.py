@@ -30,7 +30,7 @@ NO_PERMISSION = _errors("NoPermissionError")
 _POOL_FULL = _errors("MaxConnectionsError")
 READS = {"SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED", "USER.GET", "USER.FIND",
          "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN", "SESSION.CHECK",
-         "USER.COUNT", "SESSION.READ"}
+         "USER.COUNT", "SESSION.READ", "SESSION.SECRET"}
 
 # redis-py 4.4 to 4.5.4 reuse a connection whose reply is unread, after a call has been cancelled or
 # interrupted. `_wire` keeps the calls of an asyncio client safe from that.

@@ -14,6 +14,7 @@ reports the placeholder as replaced, for as long as the new session lives.
 """
 
 import enum
+from collections.abc import Callable
 
 from ._errors import Exists, Replaced
 from ._format import RENEWAL_FIELDS, is_superseded
@@ -37,12 +38,15 @@ class CookieUse(enum.Enum):
 class RequestCookie:
     """The session cookie with which a request has arrived.
 
-    form  the request's method and path, or () if its login can have no duplicate
+    form       the request's method and path, or () if its login can have no duplicate
+    secret_of  returns the secret for the ids that derive from a cookie id, if there is one
     """
 
-    def __init__(self, store: Store, cookie: str, form: tuple[str, ...]) -> None:
+    def __init__(self, store: Store, cookie: str, form: tuple[str, ...],
+                 secret_of: Callable[[str], str | bytes | None]) -> None:
         self._store = store
         self._form = form
+        self._secret_of = secret_of
         self.ids = ids_in(cookie)  # Once the request has opened one of two ids, only that is left.
 
     def derived_id(self, user: str) -> str | None:
@@ -53,7 +57,7 @@ class RequestCookie:
     def id_issued_by_duplicate(self, user: str) -> Plan[str | None]:
         """Returns the id that a duplicate login has issued, if that is what has just replaced the
         cookie id. The caller must check that the id has a session."""
-        if not self._form or not self._store.secret():
+        if not self._form or not any(map(self._secret_of, self.ids)):
             return None
         replaced_id = yield from self.replaced_id(RECENT_S)
         if not replaced_id:
@@ -94,7 +98,7 @@ class RequestCookie:
 
     def _derive(self, cookie_id: str, user: str) -> str | None:
         store = self._store
-        secret = store.secret()
+        secret = self._secret_of(cookie_id)
         if not self._form or not secret:
             return None
         return store.tokens.derived(user, secret, store.namespace, cookie_id, user, *self._form)

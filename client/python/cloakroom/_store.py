@@ -10,7 +10,7 @@ from ._clock import monotonic
 from ._codec import Codec, Data, Fields
 from ._errors import Replaced
 from ._format import PRIVATE
-from ._redis_py import CLIENT_ERRORS, NO_PERMISSION
+from ._redis_py import CLIENT_ERRORS, LOST, NO_PERMISSION
 from ._replies import VALID_UNTIL, Stored, joined, named, stored, text
 from ._send import Command, FirstAttemptOnly, send
 from ._tokens import SERVER_TOKENS, TokenForm
@@ -65,6 +65,7 @@ class Store:
     user: FindUser
     codec: Codec
     # Returns the application's secret, from which duplicate logins compute their derived id.
+    # Without one, they use `servers_secret`.
     secret: Callable[[], str | bytes | None] = _no_secret
     # The private fields that the framework's session object reads and writes with the data.
     adapter_fields: Collection[str] = ()
@@ -105,6 +106,16 @@ class Store:
         no session. Raises Replaced if the session has another token."""
         reply = yield from self.on("GET", token, "NOTOUCH", *args, "NOREUSE", resend=False)
         return named(reply or ())
+
+    def servers_secret(self, token: str) -> Plan[bytes | None]:
+        """Returns the server's secret for a token, or None if the server or the account lacks the
+        command. A cluster client may refuse an unknown command itself, with an error of its own."""
+        try:
+            return bytes((yield from send("SESSION.SECRET", self.namespace, token)))
+        except LOST:
+            raise
+        except CLIENT_ERRORS:
+            return None
 
     def create_anonymous(self, *args: Arg) -> Plan[dict[str, Any]]:
         """Stores an anonymous session in a slot that the server chooses, in a shard that is up.

@@ -106,8 +106,8 @@ class _Sessions:
         serializer  has `dumps` and `loads` for each value
         user        the key of the data that names the user, or a function of the data. A change of
                     it is a login or a logout
-        secret      a long random key that all workers share. With it, a login form that is sent
-                    twice makes one device
+        secret      a long random key that all workers share. It replaces the server's secret for
+                    login forms that are sent twice
         bearer      lets clients other than browsers exchange the id in headers
         impersonator  with `user`: the key that names an employee while he acts as that user
         label       the key of the data that has a login's label, or a function of the data
@@ -445,11 +445,11 @@ class Sessions(_Sessions):
              can_set_cookie: bool = True, form: tuple[str, ...] = (),
              header: _bearer.FindHeader | None = None, passive: bool = False) -> Session:
         """Reads the session of a cookie's value. An unknown value gives an empty session. `meta`
-        describes the device. On a WebSocket, pass `can_set_cookie=False`. With the option `secret`,
-        pass the request's method and path as `form`. `header` finds a request header by its name in
-        lowercase. The option `bearer` needs it, and None for a missing cookie. Without it, a login
-        form that follows a double click gets no session for 10 seconds. A `passive` request extends
-        neither the session nor its cookie, unless it changes the session."""
+        describes the device. On a WebSocket, pass `can_set_cookie=False`. Pass the request's method
+        and path as `form`, so that a login can be sent twice. `header` finds a request header by
+        its name in lowercase. The option `bearer` needs it, and None for a missing cookie. Without
+        it, a login form that follows a double click gets no session for 10 seconds. A `passive`
+        request extends neither the session nor its cookie, unless it changes the session."""
         session = Session(self)
         session._core.activity = PASSIVE if passive else ORDINARY
         session._core.find_header = header

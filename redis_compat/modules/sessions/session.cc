@@ -232,6 +232,11 @@ constexpr CommandSpec kSession[] = {
                                  kFirstKey, "Replaces a session's token with a new one",
                                  Limited<SessionRotate>, kRotateRouting)
         .With(SessionRotateFootprint),
+    Newer(
+        SessionRow<opt::SessionSecret>(
+            "session.secret", 3, kReadonly | kFast, kSecond,
+            "Returns a secret from which a login can derive the successor of an id", SessionSecret),
+        "0.8.0"),
     DestroyRow(),
     // BIND and PROVE run even when memory is full. Refusing them would leave a login unbound, or
     // lock the owner out of a bound session.

@@ -1,4 +1,4 @@
-// SESSION.CREATE, ANON, PUT and ROTATE: commands that create sessions, or new tokens.
+// SESSION.CREATE, ANON, PUT, ROTATE and SECRET: commands that create sessions, or new tokens.
 
 #include <algorithm>
 #include <string>
@@ -11,6 +11,7 @@
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
 #include "redis_compat/modules/sessions/session_waits.h"
+#include "store/base/base64url.h"
 #include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/session_rules.h"
@@ -209,6 +210,22 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
     static_cast<void>(ctx.executor.forecast().Refuses(ctx.command, Obstacle::kNested));
   ApplyAckPolicy(ctx, TokenAt(ctx, args, 1));
   return ReplyIssued(ctx, *rotated, undelivered, reply);
+}
+
+/// SESSION.SECRET ns id -> a secret from which two requests with this id derive the same new one.
+/// The id need not have a session, because the first request may already have ended it.
+Result<void> SessionSecret(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckNamespace(args[1]));
+  // The secret leads from an old id to a login, so the permission to read is not enough.
+  TRY_VOID(CheckMayRun(ctx, "session.rotate", args[1]));
+  TRY_VOID(CheckDatabase(ctx, args[1]));
+  // Each node has its own login key, and both requests must get the same reply.
+  if (ctx.shard.following())
+    return Fail(Code::kVerbatim, "READONLY Only a primary can answer SESSION.SECRET");
+  // The label and the length keep this message apart from all others under the same key.
+  const std::string message = fmt::format("secret {} {}{}", args[1].size(), args[1], args[2]);
+  const Sha256Hash hash = HmacSha256(ctx.executor.login_key(), message);
+  return reply.Bulk(ToBase64Url({reinterpret_cast<const char*>(hash.data()), hash.size()}));
 }
 
 }  // namespace cloakroom

@@ -18,6 +18,7 @@ Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionAnon(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply);
+Result<void> SessionSecret(CommandContext& ctx, Args args, Reply& reply);
 
 // session_use.cc: commands on one session
 Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply);

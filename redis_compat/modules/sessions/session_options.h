@@ -18,6 +18,7 @@ using SessionIncr = Command<"token field increment", Follow, Ns>;
 using SessionTouch = Command<"token", Idle, Follow, Ns>;
 using SessionRotate = Command<"token", To, User, Reauth, AuthAt, Or<AuthAge>, Grace, Max, IfVer,
                               Idle, Abs, Del, Meta, Fields, Seen, NoReuse, Ns>;
+using SessionSecret = Command<"ns id">;
 using SessionDestroy = Command<"token [token ...]", Follow, Ns>;  // see DestroyedEnd
 using SessionBind = Command<"token", Ns>;
 using SessionProve = Command<"ns id", Proof, For>;

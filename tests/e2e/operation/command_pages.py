@@ -27,7 +27,7 @@ SECTIONS = {
         r"SESSION\.TOUCH": "sessions.md#expiration",
         r"SESSION\.ROTATE": "sessions.md#token-rotation",
         r"SESSION\.(REMEMBER|RESUME|FORGET)": "sessions.md#remember-me",
-        r"SESSION\.PUT": "sessions.md#custom-session-ids",
+        r"SESSION\.(PUT|SECRET)": "sessions.md#custom-session-ids",
         r"SESSION\.(LOAD|SAVE)": "frameworks/writing-a-store.md#a-drop-in-store",
         r"SESSION\.(DESTROY|REVOKE|REVOKEALL|REVOKEMATCH)": "sessions.md#logout",
         r"SESSION\.(BIND|PROVE)": "device-binding.md#commands",

@@ -62,7 +62,8 @@ class OneServer(InFolder):
                     ("REMEMBER", token, 60), ("WHY", ended), ("EXPLAIN", ended, "renewal")]
         by_name = [("CREATE", "shop", "ben"), ("ANON", "shop"), ("PUT", "shop", key, "ben"),
                    ("SAVE", "shop", key), ("LOAD", "shop", key), ("RESUME", "shop", secret),
-                   ("FORGET", "shop", secret), ("PROVE", "shop", "id"), ("GET", key, "NS", "shop")]
+                   ("FORGET", "shop", secret), ("PROVE", "shop", "id"), ("GET", key, "NS", "shop"),
+                   ("SECRET", "shop", key)]
         refusal = ("^WRONGDB .*'shop' belongs to database 1.* another namespace.*"
                    "SESSION.DATABASE shop 0.*SESSION.DATABASE shop ANY")
         for name, *words in by_token + [(*each, "NS", "shop") for each in by_token] + by_name:

@@ -145,6 +145,7 @@ std::string SessionModel::Report(const Words& args, const RespValue& reply) cons
         live == 0 || std::ranges::count(reply.elements, episode_.ns, &RespValue::text) == 1,
         episode_.ns);
   if (args[0] == "SESSION.HELP") return Unless(!reply.elements.empty(), "some lines");
+  if (args[0] == "SESSION.SECRET") return Unless(reply.text.size() == 43, "43 characters");
   if (!episode_.world.keeps_history()) return "";
   if (args[0] == "SESSION.ENDED")
     return WantCount(std::ssize(reply.elements), std::ssize(reasons_));

@@ -18,7 +18,8 @@ bearer = bool(env("STORE_BEARER"))
 lifetime = {} if env("STORE_NO_LIFETIME") else {"max_age": 14 * 86400}
 app = FastAPI()
 app.add_middleware(cloakroom.asgi.SessionMiddleware, client=client,
-                   namespace=env("STORE_NAMESPACE"), secret="of the tests", **lifetime,
+                   namespace=env("STORE_NAMESPACE"), **lifetime,
+                   secret=None if env("STORE_NO_SECRET") else "of the tests",
                    bearer=bearer, bind_to_device=bearer and {"report_only": True},
                    passive=lambda scope: b"passive=1" in scope["query_string"].split(b"&"))
 app.add_middleware(cloakroom.asgi.CloakroomSocketMiddleware,

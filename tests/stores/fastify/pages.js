@@ -4,7 +4,8 @@ const { once } = require('node:events');
 const net = require('node:net');
 
 const OPTIONS = {
-  namespace: process.env.STORE_NAMESPACE, secret: 'only for tests',
+  namespace: process.env.STORE_NAMESPACE,
+  ...(!process.env.STORE_NO_SECRET && { secret: 'only for tests' }),
   ...(!process.env.STORE_NO_LIFETIME && { maxAge: 14 * 86400 }),
   ...(process.env.STORE_BEARER && { bearer: true, bindToDevice: { reportOnly: true } }),
   label: process.env.STORE_LABEL && ((data, user) => `${user}@Example.org`),

@@ -19,7 +19,7 @@ KEYS = "cart", "lang", "flash", "count", "role", "factor", "sudo"
 MODE = os.environ["STORE_MODE"]
 client = redis.from_url(f"redis://127.0.0.1:{os.environ['STORE_PORT']}", **CLIENT)
 app = Flask(__name__)
-app.config.update(SECRET_KEY="of the tests")
+app.config.update(SECRET_KEY=None if os.environ.get("STORE_NO_SECRET") else "of the tests")
 if not os.environ.get("STORE_NO_LIFETIME"):
     app.config.update(PERMANENT_SESSION_LIFETIME=timedelta(days=14))
 if MODE in ("plain", "usual"):

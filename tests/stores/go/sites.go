@@ -51,10 +51,14 @@ func managedSite() http.Handler {
 	if !isOurs {
 		return scsSite()
 	}
+	ownSecret := secret
+	if os.Getenv("STORE_NO_SECRET") == "1" {
+		ownSecret = nil
+	}
 	sessions := cloakroom.New(connect(), cloakroom.Options{
 		Namespace: namespace,
 		Lifetime:  lifetime,
-		Secret:    secret,
+		Secret:    ownSecret,
 		Bearer:    os.Getenv("STORE_BEARER") == "1",
 		TakeOver:  takeOver(),
 		ErrorFunc: fail,

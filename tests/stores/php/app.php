@@ -51,7 +51,7 @@ if ($mode === 'plain' || $mode === 'usual') {
     $arguments = getenv('STORE_NO_USER') ? array_slice($arguments, 0, 2) : $arguments;
     $store = getenv('STORE_KIND') === 'drop-in'
         ? new Cloakroom\DropInHandler(...$arguments)
-        : new Cloakroom\SessionHandler(...$arguments, secret: 'only for tests');
+        : new Cloakroom\SessionHandler(...$arguments, secret: getenv('STORE_NO_SECRET') ? null : 'only for tests');
     session_set_save_handler($store, false);
 }
 $path = parse_url($_SERVER['REQUEST_URI'], PHP_URL_PATH);

@@ -148,8 +148,9 @@ app = Rack::Builder.app do
     connect = -> { Redis.new(client_options) }
     redis = ENV["STORE_CLIENT"] == "connection_pool" ? ConnectionPool.new(size: 8) { connect.call } : connect.call
     switch = { keep: mode == "keep", since: Time.at(0, ENV["SWITCHED_AT"].to_i, :millisecond) } if mode != "cloakroom"
+    with_secret = !ENV["STORE_NO_SECRET"]
     use Rack::Session::Cloakroom, redis: redis, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch, **cookie,
-                                  secret: "a secret that is only for tests, never for a site",
+                                  secret: ("a secret that is only for tests, never for a site" if with_secret),
                                   impersonator: :impersonator, passive: ->(request) { request.path == "/ends" },
                                   label: (->(user) { "#{user}@Example.org" } if ENV["STORE_LABEL"])
   end

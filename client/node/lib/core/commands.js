@@ -10,7 +10,7 @@ const { AuthAge } = require('./auth-age');
 /** @import { Login } from './auth-age' */
 
 // The commands that have the same effect when they are sent again after a lost reply.
-const IDEMPOTENT = ['PUT', 'SET', 'ROTATE', 'DESTROY', 'LOAD', 'SAVE', 'UPDATE'];
+const IDEMPOTENT = ['PUT', 'SET', 'ROTATE', 'DESTROY', 'LOAD', 'SAVE', 'UPDATE', 'SECRET'];
 const RETRY_FOR_MS = 3000;
 const RETRY_PAUSE_MS = 20;
 // The position of NOREUSE in `SESSION.ROTATE token TO id NOREUSE`.

@@ -12,7 +12,8 @@ const { JUST_REPLACED_MS, State, isRecent } = require('./state');
 
 /**
  * @typedef {object} Form What duplicate logins have in common, apart from their cookie id and user.
- * @property {string | Buffer} secret the application's secret
+ * @property {string | Buffer} [secret] the application's secret. The default is the server's.
+ * @property {Buffer} [lastResort] the secret if the server gives none either
  * @property {string} method
  * @property {string} url only its path counts
  * @property {string} [action] tells apart forms that share a path
@@ -24,13 +25,15 @@ const { JUST_REPLACED_MS, State, isRecent } = require('./state');
  * @param {import('./login').Attempt} attempt its `call` keeps a login from joining a second factor
  *   at the same path, as with GraphQL
  */
-function derivedIdOf(session, { user, call: name, actingAs }) {
+async function derivedIdOf(session, { user, call: name, actingAs }) {
   const { cookieId, sessions } = session;
   const call = actingAs ? `${name} ${actingAs}` : name;
   if (!cookieId) return undefined;
   const form = session.form();
   if (!form) return undefined;
-  const { secret, method, url, action } = form;
+  const { method, url, action } = form;
+  const secret = form.secret ?? await sessions.secretOf(cookieId) ?? form.lastResort;
+  if (!secret) return undefined;
   const [, path] = /^(?:\w+:\/\/[^/]*)?([^?]*)/.exec(url) ?? [];
   const message = JSON.stringify([sessions.namespace, cookieId, user, method, path, action, call]);
   const id = derivedId(secret, message, user);

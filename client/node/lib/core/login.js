@@ -49,7 +49,7 @@ async function logIn(session, attempt) {
   session.loginLabel = found || (user === session.user && session.stored.label) || '';
   // Of a cookie with two ids, find the one that a duplicate login would derive its id from.
   if (session.cookieIds.length > 1) await session.checkPlaceholders();
-  const derivedId = attempt.id ? undefined : derivedIdOf(session, attempt);
+  const derivedId = attempt.id ? undefined : await derivedIdOf(session, attempt);
   if (session.hasLateSession) await logInLatePage(session, attempt, derivedId);
   else await storeLogin(session, attempt, derivedId);
 }

@@ -184,6 +184,17 @@ class Sessions extends Commands {
   }
 
   /**
+   * Returns the server's secret for an id, or undefined if the server or the account lacks that
+   * command.
+   * @param {string} id @returns {Promise<string | undefined>}
+   */
+  secretOf(id) {
+    return this.inNamespace('SECRET', tokenOf(id)).catch((error) => {
+      if (!(error instanceof CloakroomError)) throw error;
+    });
+  }
+
+  /**
    * Finds out whether a login or renewal has invalidated an id, and its session lives on.
    * @param {string} id @returns {Promise<Replacement | undefined>}
    */

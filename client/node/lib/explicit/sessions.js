@@ -125,7 +125,7 @@ class PublicSessions {
    */
   #prepare(stored, form) {
     const secret = this.#secret;
-    if (secret && form) stored.form = () => ({ ...form, secret });
+    if (form) stored.form = () => ({ ...form, secret });
     if (stored.id && this.#userOf) hideFalseUser(stored, this.#userOf, stored.shownUser);
   }
 

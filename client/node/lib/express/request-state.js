@@ -254,7 +254,7 @@ class RequestState {
     if (req.headers) core.meta = () => site.meta(req);
     core.findLabel = () => site.labelOf(core.data, req);
     core.form = () => (
-      { secret: site.secret.keyFor(req), method: req.method, url: req.originalUrl ?? req.url });
+      { ...site.secret.keysFor(req), method: req.method, url: req.originalUrl ?? req.url });
     return this.steps.add(step);
   }
 

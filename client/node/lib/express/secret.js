@@ -63,7 +63,7 @@ class Secret {
   #store;
   /** The store's instance of express-session, once it is known. @type {Function | undefined} */
   middleware;
-  /** Without the middleware, only the requests of this process derive the same ids. */
+  /** If the server gives no secret either, the requests of this process derive the same ids. */
   #ownKey = randomBytes(32);
 
   /** @param {object} store */
@@ -72,12 +72,12 @@ class Secret {
   }
 
   /** @param {any} req */
-  keyFor(req) {
+  keysFor(req) {
     for (const middleware of this.middleware ? [this.middleware] : sessionMiddlewaresOf(req)) {
       const key = signatureFrom(middleware, this.#store, req);
-      if (key) return key;
+      if (key) return { secret: key };
     }
-    return this.#ownKey;
+    return { lastResort: this.#ownKey };
   }
 }
 

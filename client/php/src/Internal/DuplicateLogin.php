@@ -21,18 +21,22 @@ final class DuplicateLogin
         $this->id = $ids[0];
     }
 
-    /** Returns null unless the site has a secret, and the cookie id had a session that `$user` can continue. */
+    /** Returns null unless there is a secret, and the cookie id had a session that `$user` can continue. */
     public static function of(Session $session, string $user, bool $isReauth): ?self
     {
         $site = $session->site;
-        if ($site->secret === '' || $session->cookieId === null || $user === '') {
+        if ($session->cookieId === null || $user === '' || !self::mayExist($session, $user)) {
+            return null;
+        }
+        $secret = $site->secret === '' ? $site->users()->secretOf($session->cookieId) : $site->secret;
+        if ($secret === null) {
             return null;
         }
         // A password must not join a second factor, even if one path serves both forms.
         $parts = [$site->namespace, $session->cookieId, self::route($site), $isReauth ? 'reauth' : 'login'];
         $derive = static fn (#[\SensitiveParameter] string $secret): string => Ids::derive($secret, $user, $parts);
-        $duplicate = new self($session, array_map($derive, [$site->secret, ...$site->previousSecrets]));
-        return $duplicate->isPossible($user) ? $duplicate : null;
+        $duplicate = new self($session, array_map($derive, [$secret, ...$site->previousSecrets]));
+        return self::isLate($session) && $duplicate->findFirst($user) === null ? null : $duplicate;
     }
 
     /**
@@ -63,14 +67,16 @@ final class DuplicateLogin
         return true;
     }
 
-    private function isPossible(string $user): bool
+    private static function mayExist(Session $session, string $user): bool
     {
-        $session = $this->session;
-        // A late request has no session, or an anonymous one that a LoginMarker has let it start.
-        if ($session->cookieWasReplaced && $session->user === '') {
-            return $this->findFirst($user) !== null;
-        }
-        return $session->isStored() && $session->id === $session->cookieId && $session->canContinueAs($user);
+        return self::isLate($session)
+            || $session->isStored() && $session->id === $session->cookieId && $session->canContinueAs($user);
+    }
+
+    /** A late request has no session, or an anonymous one that a LoginMarker has let it start. */
+    private static function isLate(Session $session): bool
+    {
+        return $session->cookieWasReplaced && $session->user === '';
     }
 
     /** Returns the session of the first request, if it has stored one. */

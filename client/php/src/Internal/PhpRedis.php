@@ -12,7 +12,7 @@ final class PhpRedis
     /** The commands whose replies contain strings. All of them are idempotent. */
     private const WITH_STRINGS = [
         'SESSION.GET', 'SESSION.LOAD', 'SESSION.SAVE', 'SESSION.PUT', 'SESSION.ROTATE', 'SESSION.LIST', 'SESSION.WHY',
-        'SESSION.ENDED', 'SESSION.REMEMBER', 'SESSION.RESUME', 'GET', 'SET', 'ECHO', 'TIME',
+        'SESSION.ENDED', 'SESSION.REMEMBER', 'SESSION.RESUME', 'SESSION.SECRET', 'GET', 'SET', 'ECHO', 'TIME',
     ];
 
     /** @var \WeakMap<\Redis, PhpRedisSettings> */

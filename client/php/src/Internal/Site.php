@@ -19,7 +19,7 @@ final class Site
     public const NO_REUSE = 'NOREUSE';
     private const MAX_READS = 256;
 
-    /** The application's secret, from which duplicate logins derive their id. Without one, each gets its own. */
+    /** The application's secret, from which duplicate logins derive their id. The default is the server's. */
     public string $secret = '';
     /** @var list<string> Its previous secrets, which other workers may still use. */
     public array $previousSecrets = [];

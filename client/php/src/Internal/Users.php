@@ -132,6 +132,16 @@ final class Users
         return $row ? max(0, intdiv($row['ttl'], 1000)) : null;
     }
 
+    /** Returns the server's secret for an id, or null if the server or the account lacks the command. */
+    public function secretOf(#[\SensitiveParameter] string $id): ?string
+    {
+        try {
+            return $this->connection->callWithRetry(['SESSION.SECRET', $this->namespace, $id]);
+        } catch (StoreException $e) {
+            return $e->isLostReply() ? throw $e : null;
+        }
+    }
+
     /** Tells the history why the store or the framework has just logged a session out. No error fails the request. */
     public function explain(#[\SensitiveParameter] string $id, string $detail): void
     {

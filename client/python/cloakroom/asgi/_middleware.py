@@ -56,7 +56,7 @@ class SessionMiddleware:
     bind_to_device    binds logins to a key in the browser: True, or a dict with any of
                       `report_only`, `max_age`, `path`, `cookie` and `allowed_refresh_initiators`
     record_addresses  lets a session keep the recent values of the meta `ip`
-    secret            a long random key. With it, a login form that is sent twice makes one device
+    secret            a long random key, in place of the server's for forms that are sent twice
     bearer            lets clients other than browsers exchange the id in headers
     impersonator      with `user`: the key that names an employee while he acts as that user
     passive           a function of the scope that tells whether the request is passive

@@ -104,6 +104,7 @@ class CommandPlayer {
                               {"SESSION.REVOKE", ns, user, "ALL", "EXCEPT", id, "REASON", number},
                               {"SESSION.LIST", ns, user},
                               {"SESSION.LIST", ns, user, "CURRENT", id},
+                              {"SESSION.SECRET", ns, id},
                               {"SESSION.WHY", id},
                               {"SESSION.EXPLAIN", id, number},
                               {"SESSION.ENDED", ns, user},

@@ -129,6 +129,13 @@ module Cloakroom
         nil
       end
 
+      # The server's secret for the ids that derive from +token+, or nil if the server or the account lacks the command.
+      def secret_of(token)
+        connection.call("SESSION.SECRET", namespace, token)
+      rescue Redis::CommandError
+        nil
+      end
+
       def why_ended(token)
         reply = connection.call("SESSION.WHY", token, "NS", namespace)
         build(Ending, reply) if reply

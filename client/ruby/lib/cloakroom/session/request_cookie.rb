@@ -25,6 +25,7 @@ module Cloakroom
         @browser = browser
         @id = id
         @state = :no_session # Becomes :had_session if the id opens one, and :replaced if the server has replaced it.
+        @servers_secrets = {}
       end
 
       def inspect = "#<#{self.class} #{@state}>"
@@ -88,7 +89,7 @@ module Cloakroom
       def derived_id(user)
         return unless well_formed?
 
-        secret = browser.secret
+        secret = browser.secret || servers_secret
         Ids.derive(secret, [@client.namespace, @id, user, *browser.form], user) if secret
       end
 
@@ -134,6 +135,8 @@ module Cloakroom
       private
 
       def well_formed? = Ids::FORMAT.match?(@id.b)
+
+      def servers_secret = @servers_secrets.fetch(@id) { @servers_secrets[@id] = @client.secret_of(@id) }
 
       def placeholder = Placeholder.new(@client, @id)
 

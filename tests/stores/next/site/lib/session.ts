@@ -25,7 +25,7 @@ export const { getSession, withSession, createProxy, sessions } = cloakroom({
   client: connect,
   namespace: STORE_NAMESPACE,
   maxAge: 14 * 86400,
-  secret: 'only for tests',
+  secret: process.env.STORE_NO_SECRET ? undefined : 'only for tests',
   passive: ({ url }) => isPassive(url),
   label: (data, user) => process.env.STORE_LABEL && `${user}@Example.org`,
   bindToDevice: DEVICE_MAX_AGE ? { maxAge: Number(DEVICE_MAX_AGE) } : false,
