@@ -112,6 +112,9 @@ func (s *Store) EndOtherDevices(ctx context.Context, user string) (int, error) {
 	request := s.requestOf(ctx)
 	request.state().mu.Lock()
 	ownHandle := request.handleOf(user)
+	if session, isManaged := request.(*Session); isManaged && ownHandle != "" {
+		session.hasEndedOthers = true
+	}
 	request.state().mu.Unlock()
 
 	selected := revocation{user: user, scope: otherDevices, handle: ownHandle}

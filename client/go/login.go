@@ -101,6 +101,7 @@ func (s *Session) logIn(ctx context.Context, l *login) error {
 	s.user = l.user
 	s.loginMeta = loginMeta{label: l.label}
 	s.hasLateSession = false
+	s.hasLoggedIn = true
 	s.markAnonymousLogin(ctx, l)
 	// The user is logged in from here on, and an error does not undo that.
 	return s.fitLifetime(ctx, l.lifetime)

@@ -14,6 +14,8 @@ import (
 const (
 	actingAsMeta = "acting_as"
 	labelMeta    = "user_label"
+	// reconnectMeta makes the session's sockets reconnect whenever it changes.
+	reconnectMeta = "_reconnect"
 )
 
 // loginMeta is the meta that ends with a login.

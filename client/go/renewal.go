@@ -4,6 +4,7 @@ package cloakroom
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 )
 
@@ -42,6 +43,23 @@ func (s *Session) renew(ctx context.Context) error {
 	// In that case, this request keeps the old id, saves under it, and sends no cookie.
 	// See the rule "a superseded request can finish".
 	_, err = s.followLogin(ctx, "NODATA")
+	return err
+}
+
+// endCopies replaces the id of a request that has ended the user's other devices, by the rule "other
+// devices include copies". It waits for the response, because a login may replace the id instead.
+func (s *Session) endCopies(ctx context.Context) error {
+	isDue := s.hasEndedOthers && !s.hasLoggedIn && s.user != ""
+	if !isDue || s.headersSent || isWebSocket(s.httpRequest) {
+		return nil
+	}
+	unconfirmedID, mustSendCookie := s.unconfirmedID, s.mustSendCookie
+	err := s.replaceID(ctx, randomID(s.user), s.manager.lifetimeChanges(s.lifetime()),
+		"GRACE", 0, noReuse, "META", 1, reconnectMeta, rand.Text()[:8])
+	if isRefusal(err) || isDiskFull(err) || hasCode(err, "OOM", "NOPERM") {
+		s.unconfirmedID, s.mustSendCookie = unconfirmedID, mustSendCookie
+		return nil
+	}
 	return err
 }
 

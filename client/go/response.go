@@ -95,7 +95,10 @@ func (w *responseWriter) commit() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	err := s.save(ctx)
+	err := s.endCopies(ctx)
+	if err == nil {
+		err = s.save(ctx)
+	}
 	clear(s.changes) // Changes that were not stored now are not tried again.
 	if errors.Is(err, ErrNoSession) {
 		// Another request has logged the session out, or has replaced its id, since this one read

@@ -32,6 +32,8 @@ type Session struct {
 	hasLateSession bool
 
 	// What the response will carry.
+	hasEndedOthers bool   // whether the request has ended the other devices: see endCopies
+	hasLoggedIn    bool   // whether a login of this request has ended all earlier ids
 	unconfirmedID  string // the new id of a login or renewal whose reply was lost
 	mustSendCookie bool   // whether it must set the cookie, or without an id delete it
 	headersSent    bool   // whether it is too late for that

@@ -254,7 +254,7 @@ export interface Session extends SessionData {
   devices(): Promise<Device[]>;
   /** Logs out one of the user's devices. Resolves to whether it was logged in. */
   endDevice(handle: string, options?: EndOptions): Promise<boolean>;
-  /** Logs out the user's other devices. Resolves to the number of ended sessions. */
+  /** Logs out the user's other devices, and resolves to how many. The id changes at the commit. */
   endOtherDevices(options?: EndOptions): Promise<number>;
   /** Logs the user out on all devices, including this one. Resolves to the session count. */
   endAllDevices(options?: EndOptions): Promise<number>;

@@ -98,7 +98,7 @@ export class CloakroomStore extends Store {
   devices(who: Who): Promise<Device[]>;
   /** Logs out one device. Resolves to whether it was logged in. */
   endDevice(who: Who, handle: string, options?: EndOptions): Promise<boolean>;
-  /** Logs out all other devices. Resolves to the number of ended sessions. */
+  /** Logs out all other devices, and resolves to how many. The response has a new session id. */
   endOtherDevices(req: IncomingMessage, options?: EndOptions): Promise<number>;
   /** Logs the user out everywhere. Resolves to the number of ended sessions. */
   endAllDevices(who: Who, options?: EndOptions): Promise<number>;

@@ -209,12 +209,13 @@ void AuditLog::RecordLogin(const LoginEvent& event) {
   using enum LoginEvent::Kind;
   // The audit event for each login event, indexed by LoginEvent::Kind.
   constexpr AuditEvent kEvents[] = {
-      AuditEvent::kLogin,         AuditEvent::kReauth, AuditEvent::kEnd,  AuditEvent::kEnd,
-      AuditEvent::kImpersonation, AuditEvent::kReuse,  AuditEvent::kBind, AuditEvent::kNewAddress,
-      AuditEvent::kWrongDevice,   AuditEvent::kResume};
-  // Skip kEndAll, because the command itself is already logged. A replica logs only its local
-  // events. A local event without an actor comes from the dry run of a transaction.
-  if (event.kind == kEndAll || shard_.loading() ||
+      AuditEvent::kLogin,         AuditEvent::kReauth,      AuditEvent::kEnd,   AuditEvent::kEnd,
+      AuditEvent::kImpersonation, AuditEvent::kEnd,         AuditEvent::kReuse, AuditEvent::kBind,
+      AuditEvent::kNewAddress,    AuditEvent::kWrongDevice, AuditEvent::kResume};
+  // Skip kEndAll, because the command itself is already logged, and kReconnect, which changes no
+  // login. A replica logs only its local events. A local event without an actor comes from the dry
+  // run of a transaction.
+  if (event.kind == kEndAll || event.kind == kReconnect || shard_.loading() ||
       (event.is_local() ? event.actor == nullptr : shard_.following()))
     return;
   std::array<char, kHandleChars> handle;

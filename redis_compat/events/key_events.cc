@@ -142,7 +142,8 @@ void KeyEvents::SessionChanged(std::string_view ns, const SessionHandle& handle,
 }
 
 void KeyEvents::LoginChanged(const LoginEvent& event) {
-  constexpr std::string_view kKinds[] = {"login", "reauth", "end", "check", "impersonation"};
+  constexpr std::string_view kKinds[] = {"login", "reauth",        "end",
+                                         "check", "impersonation", "reconnect"};
   if (audit_.is_open()) audit_.RecordLogin(event);
   if (!publishes_logins_ || event.is_local() || IsMuted()) return;
   DCHECK(event.user.empty() == (event.kind == LoginEvent::Kind::kEndAll));

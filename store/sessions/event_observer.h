@@ -24,6 +24,8 @@ enum class SessionChange : uint8_t {
 inline constexpr std::string_view kAddressMeta = "ip";
 /// The meta name for the user whom the session's own user impersonates. Empty means nobody.
 inline constexpr std::string_view kActingAsMeta = "acting_as";
+/// The meta name whose every new value makes the session's sockets reconnect. Lists omit it.
+inline constexpr std::string_view kReconnectMeta = "_reconnect";
 /// The meta name for a text by which operators know the session's user, such as an email.
 inline constexpr std::string_view kUserLabelMeta = "user_label";
 
@@ -34,9 +36,9 @@ struct Actor {
   friend bool operator==(const Actor&, const Actor&) = default;
 };
 
-/// A login, password check, impersonation or end of a user's session, the end of all sessions of a
-/// namespace, or an event that only the audit log has: the reuse of a rotated token, or the use of
-/// a device.
+/// A login, password check, impersonation, kReconnectMeta or end of a user's session, the end of
+/// all sessions of a namespace, or an event that only the audit log has: the reuse of a rotated
+/// token, or the use of a device.
 struct LoginEvent {
   enum class Kind : uint8_t {
     kLogin,
@@ -44,6 +46,7 @@ struct LoginEvent {
     kEnd,
     kEndAll,
     kImpersonation,
+    kReconnect,
     kReuse,
     kBind,
     kNewAddress,

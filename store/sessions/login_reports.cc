@@ -48,4 +48,11 @@ void SessionWriter::ReportImpersonation(const Entry& entry,
                         .acting_as = enters ? *after : left});
 }
 
+void SessionWriter::ReportReconnect(const Entry& entry, const SessionMergeOp& op) const {
+  const SessionView session = sessions_.View(entry);
+  for (size_t i = 0; i < op.meta.size() && !session.anonymous(); i += 2)
+    if (op.meta[i] == kReconnectMeta)
+      return ReportLogin(session, {.kind = LoginEvent::Kind::kReconnect});
+}
+
 }  // namespace cloakroom

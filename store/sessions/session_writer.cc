@@ -361,7 +361,10 @@ void SessionWriter::Merge(TimeMs time, const SessionMergeOp& op) {
   if (!op.meta.empty() && !op.sets_device() && reports_logins())
     acted_as = ActingAs(*entry).value_or("");
   Entry* const stored = Store(op.key, entry);
-  if (acted_as) ReportImpersonation(*stored, acted_as);
+  if (acted_as) {
+    ReportImpersonation(*stored, acted_as);
+    ReportReconnect(*stored, op);
+  }
   if (stays_compressed && !stored->compressed() &&
       stored->value_size() <= CompressedTrailer::kPlainBytesMax)
     sessions_.table().Compress(op.key.ref(), stored, HeadBytes(sessions_.View(*stored), *stored),

@@ -114,6 +114,8 @@ class SessionWriter {
   ///   before  whom the user has impersonated so far, or "". It is nullopt for a new session, in
   ///           which a drop-in store marks the end of an impersonation with an empty item
   void ReportImpersonation(const Entry& entry, const std::optional<std::string>& before) const;
+  /// Reports that `op` has set the kReconnectMeta of the user's session in `entry`, if it has.
+  void ReportReconnect(const Entry& entry, const SessionMergeOp& op) const;
   void ReportEnd(const SessionView& session, const SessionEnding& ending) const;
 
   /// Reports a change of tokens to the change observer. `keys` holds their SessionKeys.

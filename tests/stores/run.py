@@ -22,9 +22,9 @@ import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
 from contract import (  # noqa: E402
-    bearer, browsers, databases, declarations, earlier_logins, full_disk, history, impersonation,
-    lifetimes, logins, no_secret, pairs, passive, phones, refusals, server_version, unknown_logins,
-    updates)
+    bearer, browsers, copies, databases, declarations, earlier_logins, full_disk, history,
+    impersonation, lifetimes, logins, no_secret, pairs, passive, phones, refusals, server_version,
+    unknown_logins, updates)
 from recorded import logins as recorded, recording  # noqa: E402
 from walks import planted, suite  # noqa: E402
 
@@ -96,6 +96,12 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
             found[prefix + "MigratedLogins"] = earlier_logins.MigratedLogins, ours | store
         if prefix and folder.name != "spring":  # Spring's store always knows the user
             found["DropInAdoptedLogins"] = earlier_logins.AdoptedLogins, ours | store
+    if is_managed:
+        found["Copies"] = copies.Copies, ours | {"kind": "managed"}
+    if "drop-in" in about:
+        found["DropInCopies"] = copies.DropInCopies, ours | stores["DropIn"]
+    if about.get("bearer"):
+        found["BearerCopies"] = copies.BearerCopies, ours | {"kind": "managed"}
     if folder.name in no_secret.APPLICATIONS:
         found["NoSecret"] = no_secret.NoSecret, ours | {"kind": "managed"}
     if about.get("bearer"):

@@ -175,6 +175,18 @@ class Sockets(SocketCase):
         self.place.call("SESSION.ROTATE", self.token(), "REAUTH")
         self.assert_closed(sockets, "reauth")
 
+    @basic
+    def test_ending_other_devices_closes_the_sockets_of_the_old_id(self) -> None:
+        browser, sockets = self.login(self.name)
+        for _ in range(2):
+            browser.get("/end-others")
+            self.assert_closed(sockets, "reauth")
+            sockets = self.connect(browser)
+        for each in sockets:
+            each.ask("end-others")  # A socket cannot replace the id.
+        self.assert_open(sockets)
+        self.assertEqual(browser.user, self.name)
+
     def test_sockets_close_when_an_impersonation_begins_or_ends(self) -> None:
         customer = self.place.new_user()
         browser, sockets = self.login(self.name)

@@ -48,7 +48,7 @@ trait Devices
         return $this->revoke($user, $handle, $reason ?? Users::DEVICE_ENDED) > 0;
     }
 
-    /** Logs out the user's other devices and the copies of this one's remember cookie. Returns the session count. */
+    /** Logs out the user's other devices and the copies of this one's cookies. Returns the session count. */
     public function endOtherDevices(?string $reason = null): int
     {
         $reason ??= Users::OTHERS_ENDED;
@@ -65,7 +65,11 @@ trait Devices
         $this->beforeRevoking($user);
         $this->endCookieCopies();
         $session->hasEndedOthers = true;
-        return $session->site->users()->revokeOthers($user, $session->findHandle(), $session->id, $reason);
+        $count = $session->site->users()->revokeOthers($user, $session->findHandle(), $session->id, $reason);
+        if ($session->renewal()->mustEndCopies()) {
+            $this->prepareNewId();
+        }
+        return $count;
     }
 
     /** Logs the user out everywhere, and returns the number of ended sessions. */
@@ -137,6 +141,9 @@ trait Devices
 
     /** Has the response replace this device's remember cookies, so that their copies end. */
     abstract private function endCookieCopies(): void;
+
+    /** Has the response replace the session's id, so that its copies end. A login may do that instead. */
+    abstract private function prepareNewId(): void;
 
     abstract private function sessionKeys(): Keys;
 

@@ -490,6 +490,11 @@ final class SessionHandler extends HandlerBase implements
         $this->onEndCookieCopies?->__invoke();
     }
 
+    private function prepareNewId(): void
+    {
+        $this->request->state->idChange()->prepareEndOfCopies();
+    }
+
     private function sessionKeys(): SessionKeys
     {
         return new SessionKeys($this->user, $this->site->impersonatorKey, splitsBags: true);

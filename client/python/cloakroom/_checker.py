@@ -276,7 +276,7 @@ class Checker:
                     self._handle(json.loads(message["data"]))
 
     def _handle(self, message: Any) -> None:
-        if message["event"] in ("end", "reauth", "impersonation"):
+        if message["event"] in ("end", "reauth", "impersonation", "reconnect"):
             self._check_soon(self._by_handle.get(str(message["handle"]).encode(), ()))
         elif message["event"] == "check" and not self._sweep:
             # All processes get a `check` event at once, so add a random delay.

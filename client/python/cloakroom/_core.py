@@ -11,20 +11,21 @@ lost replies, and Record writes the data.
 
 import contextlib
 import enum
+import secrets
 from collections.abc import Callable, Mapping
 from datetime import datetime
 
 from ._codec import Data
 from ._context import Context
-from ._errors import NoSession, Replaced, VersionConflict, invariant, is_disk_full
+from ._errors import NoSession, Quota, Replaced, TooBig, VersionConflict, invariant, is_disk_full
 from ._format import EXPIRES, REPLACED, digest
 from ._impersonation import Impersonation
 from ._lifetimes import LONGEST_S, Lifetime, limits
 from ._migration import TakeOver
 from ._reader import Reader
 from ._record import Record
-from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES
-from ._replies import ACTING_AS, USER_LABEL
+from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES, NO_PERMISSION, is_memory_full
+from ._replies import ACTING_AS, RECONNECT, USER_LABEL
 from ._request_cookie import CookieUse
 from ._socket_access import SocketAccess
 from ._state import ANONYMOUS, ENDED, LOGGED_IN, SUPERSEDED, Snapshot
@@ -198,7 +199,7 @@ class RequestSession(Reader, Impersonation):
         # from opening the session, by the rule "a renewal hides new data".
         digests = [*self._replaced_digests, digest(self.token)][-_DIGESTS_MAX:]
         private = {REPLACED: b" ".join(digests)} if grace_ms else {}
-        token = self._random_token(self.user)
+        token = self.random_token(self.user)
         rotate = self._rotate_command(token, new, private, "GRACE", grace_ms,
                                       *self._timeouts(self.user, new.lifetime))
         try:
@@ -218,6 +219,42 @@ class RequestSession(Reader, Impersonation):
         self._replaced_digests = digests
         if new.lifetime != old_lifetime:
             yield from self._fit_lifetime()
+
+    def schedule_end_of_copies(self) -> None:
+        """Records that the request has ended the user's other devices. The new token waits for
+        `end_copies`, because a login may replace the token instead."""
+        self._has_ended_others = True
+        if self.must_end_copies:
+            self.count_as_activity()
+
+    @property
+    def must_end_copies(self) -> bool:
+        return (self._has_ended_others and not self._has_ended_earlier_tokens
+                and self.state is LOGGED_IN and self.can_send_cookie)
+
+    def end_copies(self, data: Data) -> Plan[None]:
+        """Replaces the token if that is due, by the rule "other devices include copies". Call it
+        before the response's save. The token stays if the server refuses to replace it."""
+        if not self.must_end_copies or self.names_new_user(data) or self.names_switch(data):
+            return
+        self._has_ended_others = False
+        try:
+            with contextlib.suppress(NoSession, Quota, TooBig, *NO_PERMISSION):
+                if self.has_logged_in:  # That login has kept the token, and may have a duplicate.
+                    yield from self.login(self.user, data, is_reauth=True)
+                else:
+                    yield from self._rotate_against_copies()
+        except ERROR_REPLIES as error:
+            if not is_memory_full(error) and not is_disk_full(error):
+                raise
+
+    def _rotate_against_copies(self) -> Plan[None]:
+        saved = self._saved
+        token = self.random_token(self.user)
+        rotate = self._rotate_command(token, saved, {}, "GRACE", 0,
+                                      *self._timeouts(self.user, saved.lifetime),
+                                      "META", 1, RECONNECT, secrets.token_hex(4))
+        return self._rotate(token, self.user, saved, rotate())
 
     # Logging out.
 

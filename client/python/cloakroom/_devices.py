@@ -172,7 +172,8 @@ class DeviceCalls:
 
     @call
     def end_other_devices(self, *, reason: str | None = None) -> Plan[int]:
-        """Logs out all devices but this one, and returns how many."""
+        """Logs out all devices but this one, and returns how many. The response replaces the
+        session's id, which ends its copies."""
         reason = reason_or(OTHERS_ENDED, reason)
         core = yield from self._with_login_stored()
         core.require_store()
@@ -180,7 +181,9 @@ class DeviceCalls:
             return (yield from _end_no_devices(core))
         if core.acting_as:
             return (yield from self._end_all_of(core.acting_as, reason))
-        return (yield from self._revoke(core.user, core.end_other_devices(reason)))
+        count = yield from self._revoke(core.user, core.end_other_devices(reason))
+        core.schedule_end_of_copies()
+        return count
 
     @call
     def end_all_devices(self, *, reason: str | None = None) -> Plan[int]:

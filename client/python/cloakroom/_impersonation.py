@@ -146,7 +146,7 @@ class Impersonation(Login):
         second rotation as a repeat of the first, so the browser may keep either reply."""
         secret = self.token and self._secret_of(self.token)
         if not secret or not self.token:
-            return self._random_token(self.user)
+            return self.random_token(self.user)
         return self.store.tokens.derived(self.user, secret, self.store.namespace, self.token,
                                          ACTING_AS, user)
 

@@ -185,9 +185,9 @@ class Issuer(Record, DeviceState):
             derived_id = cookie.derived_id(user)
             if derived_id:
                 return derived_id
-        return self._random_token(user)
+        return self.random_token(user)
 
-    def _random_token(self, user: str) -> str:
+    def random_token(self, user: str) -> str:
         """Returns the same token until one is issued, because the application may have read it."""
         if user not in self._reserved_tokens:
             slot_of = user or self.token or secrets.token_hex(4)

@@ -59,6 +59,8 @@ class Login(Issuer):
     _label_meta: Mapping[str, str] = {}  # The label of the login that is being stored, if any.
     _is_login_automatic = False
     _has_joined_duplicate = False
+    _has_ended_others = False  # Whether the request has ended the user's other devices.
+    _has_ended_earlier_tokens = False  # Whether a login of this request has replaced the token.
     _spared_handle: str | None = None  # The device that this request has spared in a revocation.
 
     def mark_login_automatic(self) -> None:
@@ -92,6 +94,7 @@ class Login(Issuer):
                 raise
             yield from self._log_in(user, new, is_reauth)
         self._left_session = None
+        self._has_ended_earlier_tokens = True
         self.ignore_request_cookie()
         presented = presented_tokens(self.store.namespace)
         if presented and self.token:
@@ -103,6 +106,9 @@ class Login(Issuer):
         an ordinary login if the token is no longer the current one."""
         assert self.token is not None
         invariant(self.user != "", "Only a user's session can keep its token at a login")
+        if self._has_ended_others:  # The token must change, and a login's can be sent twice.
+            yield from self.login(self.user, data)
+            return
         self.store.copy_impersonator({}, data)
         label_meta = self._take_label(data)
         meta = self._meta_for_own_session(label_meta)

@@ -47,6 +47,11 @@ def library_of(client: object) -> Any:
     return next((_LIBRARIES[name] for name in names if name in _LIBRARIES), redis)
 
 
+def is_memory_full(error: Exception) -> bool:
+    """Whether the server has answered OOM. Newer clients have a class in place of that word."""
+    return isinstance(error, _errors("OutOfMemoryError")) or str(error).startswith("OOM")
+
+
 def is_pool_full(error: Exception) -> bool:
     """Whether the command was not sent because all of the client's connections are in use."""
     return isinstance(error, _POOL_FULL) or str(error) == "Too many connections"

@@ -14,6 +14,7 @@ VALID_UNTIL = "_valid_until"
 # The meta that names whom the session's user impersonates, and the meta that has his label. Meta
 # cannot be removed, so an empty value stands for none.
 ACTING_AS, USER_LABEL = "acting_as", "user_label"
+RECONNECT = "_reconnect"  # The meta that makes the session's sockets reconnect whenever it changes.
 _LOGIN_META = frozenset({ACTING_AS.encode(), USER_LABEL.encode()})
 
 

@@ -342,6 +342,8 @@ class _Session(DeviceCalls):
         """Saves the session. With `create`, it starts one even if there is no data."""
         yield from self._save_user()
         core = self._core
+        if core.must_end_copies:
+            yield from core.end_copies(self._data_with(self._private) | {_USER: core.shown_user})
         extended = self._with_new_expiry(self._private)
         if core.token is None:
             if self.data or create:

@@ -18,7 +18,11 @@ namespace cloakroom {
 
 void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& reply) {
   std::vector<std::string_view> args;
-  for (ByteReader meta(record.meta); meta.left() > 0;) args.push_back(meta.Sized());
+  for (ByteReader meta(record.meta); meta.left() > 0;) {
+    const std::string_view name = meta.Sized();
+    const std::string_view value = meta.Sized();
+    if (name != kReconnectMeta) args.insert(args.end(), {name, value});
+  }
   SessionDevice device;
   if (args.size() >= 2 && args[0] == kDeviceMeta) {
     device = SessionDevice::Read(args[1]);

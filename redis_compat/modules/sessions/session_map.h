@@ -22,6 +22,14 @@ inline void WriteMeta(const SessionView& session, const FieldNames& names, Reply
                     [&](const SessionItem& item) { reply.Pair(item.name, item.value); });
 }
 
+/// Writes the metadata that describe the device, which are all but kReconnectMeta.
+inline void WriteListedMeta(const SessionView& session, const FieldNames& names, Reply& reply) {
+  reply.Map(CountClientMeta(session, names) - (FindMeta(session, names, kReconnectMeta) ? 1 : 0));
+  ForEachClientMeta(session, names, [&](const SessionItem& item) {
+    if (item.name != kReconnectMeta) reply.Pair(item.name, item.value);
+  });
+}
+
 /// Writes the name and the value of each existing field for which `is_wanted(name)`. The header at
 /// `header` has announced all stored fields, and is corrected. Counting first would read a large
 /// session twice.
@@ -134,7 +142,7 @@ inline void WriteListed(const CommandContext& ctx, const SessionView& session,
   reply.NamedInteger("deadline", ctx.ToWall(deadline));
   reply.NamedInteger("abs", ctx.ToWall(std::max(session.abs(), remembered)));
   reply.Bulk("meta");
-  WriteMeta(session, names, reply);
+  WriteListedMeta(session, names, reply);
   reply.NamedInteger("current", current ? 1 : 0);
   WriteDevice(ctx, device, session.created, reply);
   if (!is_remembered) return;

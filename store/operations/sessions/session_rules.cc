@@ -47,8 +47,10 @@ int64_t AuthMark(const SessionSpace& space, const SessionView& session) {
   constexpr uint64_t kFactor = 1'583'458'089;
   const auto start_ms = static_cast<uint64_t>(session.abs_start - session.created);
   uint64_t sum = start_ms % kPrime * kFactor + AuthOffset(session);
-  const auto acting_as = FindMeta(session, *space.NamespaceOf(session).names, kActingAsMeta);
-  if (acting_as && !acting_as->empty()) sum += 1 + HashBytes(*acting_as, 0) % (kPrime - 1);
+  for (const std::string_view name : {kActingAsMeta, kReconnectMeta}) {
+    const auto value = FindMeta(session, *space.NamespaceOf(session).names, name);
+    if (value && !value->empty()) sum += 1 + HashBytes(*value, 0) % (kPrime - 1);
+  }
   return static_cast<int64_t>(1 + sum % kPrime);
 }
 

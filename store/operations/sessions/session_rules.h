@@ -85,9 +85,9 @@ void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& ke
 
 /// The time of the last password check, in a form that a move between shards does not change.
 [[nodiscard]] uint64_t AuthOffset(const SessionView& session);
-/// A number in [1, 2^31) that only a password check, a resumption or an impersonation changes. It
-/// is derived from time differences, so clock steps and moves between shards do not affect it. All
-/// versions must agree on it for a session that impersonates nobody.
+/// A number in [1, 2^31) that only a password check, a resumption, kActingAsMeta or kReconnectMeta
+/// changes. It is derived from time differences, so clock steps and moves between shards do not
+/// affect it. All versions must agree on it for a session without those two.
 [[nodiscard]] int64_t AuthMark(const SessionSpace& space, const SessionView& session);
 
 /// Checks that `given`, if it has a value, is after the last REVOKEALL.

@@ -56,6 +56,23 @@ class OneServer(ReplicaCase):
         self.client.call("SESSION.SET", token, "LOGOUT")
         self.assertEqual(check(self.client, "ana", handle), [None])
 
+    def test_meta_reconnect_changes_the_mark_but_neither_the_login_nor_its_lists(self) -> None:
+        token, handle = log_in(self.client, "ana", "META", 1, "ip", "192.0.2.1")
+        before = named(self.client.call("SESSION.LIST", "web", "ana")[1][0])
+        listener = self.connect()
+        listener.call("SUBSCRIBE", CHANNEL)
+        marks = set(check(self.client, "ana", handle))
+        for value in "ab":
+            token = self.client.call("SESSION.ROTATE", token, "META", 1, "_reconnect", value)[1]
+            marks.update(check(self.client, "ana", handle))
+            self.assertEqual(hear(listener), "reconnect ana")
+        self.assertEqual(len(marks), 3)
+        after = named(self.client.call("SESSION.LIST", "web", "ana")[1][0])
+        for key in (b"auth_at", b"abs", b"meta"):
+            self.assertEqual(after[key], before[key])
+        self.client.call("SESSION.DESTROY", token)
+        self.assertEqual(named(self.client.call("SESSION.WHY", token))[b"meta"], before[b"meta"])
+
     def test_session_check_extends_a_session_only_with_touch_and_permission_for_it(self) -> None:
         self.client.call("SESSION.POLICY", "web", "SET", "quantum-ms", 0)
         token, handle = log_in(self.client, "ana")

@@ -67,7 +67,11 @@ def page(name, needs_cloakroom=False):
                 with socket.create_connection(("127.0.0.1", port)) as gate:
                     gate.recv(1)
             try:
+                if request.GET.get("others") == "before":
+                    request.session.end_other_devices()
                 found = answer(request)
+                if request.GET.get("others") == "after":
+                    request.session.end_other_devices()
             except (SessionLimit, Blocked, Revoked):
                 if "uncaught" in request.GET:
                     raise

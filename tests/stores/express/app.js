@@ -118,8 +118,11 @@ connect().then((client) => {
   });
   for (const [name, page] of Object.entries({ ...PAGES, ...STORE_PAGES })) {
     app.get(`/${name}`, async (req, res) => {
-      if (STORE_MODE === 'plain' && name in STORE_PAGES) res.status(501).json({});
-      else res.json(await page(req) ?? {});
+      if (STORE_MODE === 'plain' && name in STORE_PAGES) return res.status(501).json({});
+      if (req.query.others === 'before') await store.endOtherDevices(req);
+      const body = await page(req);
+      if (req.query.others === 'after') await store.endOtherDevices(req);
+      return res.json(body ?? {});
     });
   }
   app.get('/calls', makeCalls);

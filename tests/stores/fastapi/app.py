@@ -82,7 +82,9 @@ async def ends(session=gated):
 @app.get("/{action}")
 async def act(action: str, key: str = "", value: str | None = None, user: str = "",
               handle: str = "", remember: int | None = None, begin: bool = False,
-              reason: str | None = None, session=gated):
+              reason: str | None = None, others: str = "", session=gated):
+    if others == "before":
+        await session.end_other_devices()
     label = f"{user}@Example.org" if env("STORE_LABEL") else None
     match action:
         case "set":
@@ -123,6 +125,8 @@ async def act(action: str, key: str = "", value: str | None = None, user: str = 
             await session.end_other_devices(reason=reason)
         case "end-all":
             await session.end_all_devices(reason=reason)
+    if others == "after":
+        await session.end_other_devices()
     return {}
 
 

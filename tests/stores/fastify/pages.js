@@ -65,7 +65,10 @@ const PAGES = {
 async function answer(page, session, query, sessions) {
   const gate = query.gate ?? query.early;
   if (gate) await once(net.connect(gate, '127.0.0.1').resume(), 'close');
-  return await PAGES[page](session, query, sessions) ?? {};
+  if (query.others === 'before') await session.endOtherDevices();
+  const body = await PAGES[page](session, query, sessions);
+  if (query.others === 'after') await session.endOtherDevices();
+  return body ?? {};
 }
 
 /** Logs an error, and returns the response's status. */

@@ -53,7 +53,11 @@ def page(name, needs_cloakroom=False):
                 with socket.create_connection(("127.0.0.1", port)) as gate:
                     gate.recv(1)
             try:
+                if request.args.get("others") == "before":
+                    session.end_other_devices()
                 found = answer()
+                if request.args.get("others") == "after":
+                    session.end_other_devices()
             except (SessionLimit, Blocked, Revoked):
                 if "uncaught" in request.args:
                     raise

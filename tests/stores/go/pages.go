@@ -19,7 +19,7 @@ func serve(w http.ResponseWriter, r *http.Request, devices *cloakroom.Store, ope
 		return
 	}
 	waitAt(r.FormValue("gate"))
-	body, err := page(ctx, r, s, devices)
+	body, err := pageWithOthers(ctx, r, s, devices)
 	if err != nil {
 		fail(w, r, err)
 		return
@@ -29,6 +29,20 @@ func serve(w http.ResponseWriter, r *http.Request, devices *cloakroom.Store, ope
 	}
 	err = s.save()
 	respond(w, r, body, err)
+}
+
+// pageWithOthers serves a page, and ends the other devices before or after it if the query says so.
+func pageWithOthers(ctx context.Context, r *http.Request, s session, devices *cloakroom.Store) (any, error) {
+	if r.FormValue("others") == "before" {
+		if _, err := devices.EndOtherDevices(ctx, s.user()); err != nil {
+			return nil, err
+		}
+	}
+	body, err := page(ctx, r, s, devices)
+	if err == nil && r.FormValue("others") == "after" {
+		_, err = devices.EndOtherDevices(ctx, s.user())
+	}
+	return body, err
 }
 
 // page serves the pages that every library has, and passes the others on.

@@ -31,6 +31,7 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
     if ($mode === 'plain' && in_array($path, ['incr', 'devices', 'end', 'end-others', 'end-all', 'why'], true)) {
         return new Illuminate\Http\Response('', 501);
     }
+    $request['others'] === 'before' && $session->endOtherDevices();
     switch ($path) {
         case 'calls':
             return array_map(static fn (array $call) => call(...$call), json_decode($request->query('calls'), true));
@@ -98,6 +99,7 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
                 'end-all' => $session->endAllDevices(...$reason),
             };
     }
+    $request['others'] === 'after' && $session->endOtherDevices();
     return new stdClass();
 });
 

@@ -69,6 +69,7 @@ if (isset($_GET['gate'])) {
 
 $reason = array_intersect_key($_GET, ['reason' => 0]);
 $answer = new stdClass();
+($_GET['others'] ?? '') === 'before' && $store->endOtherDevices();
 switch ($path) {
     case '/calls':
         require __DIR__ . '/calls.php';
@@ -146,6 +147,7 @@ switch ($path) {
                 + array_filter(['detail' => $ended->detail ?? null]),
         };
 }
+($_GET['others'] ?? '') === 'after' && $store->endOtherDevices();
 
 try {
     isset($_GET['uncaught']) || session_write_close();

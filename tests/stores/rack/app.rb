@@ -27,7 +27,8 @@ class Site
     @cloakroom&.passive! if params["passive"] # after the session was read
     return json(me(user)) if @request.path == "/me"
 
-    change(@request.path) || own(@request.path)
+    end_others("before")
+    (change(@request.path) || own(@request.path)).tap { end_others("after") }
   end
 
   private
@@ -37,6 +38,8 @@ class Site
   def session = @request.session
 
   def wait_at(gate) = params[gate] && TCPSocket.open("127.0.0.1", params[gate], &:read)
+
+  def end_others(moment) = params["others"] == moment && @cloakroom.end_other_devices
 
   def json(value, status = 200) = [status, { "content-type" => "application/json" }, [JSON.generate(value)]]
 

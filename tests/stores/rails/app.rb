@@ -67,7 +67,9 @@ class ApplicationController < ActionController::Base
     TCPSocket.open("127.0.0.1", params[:early], &:read) if params[:early]
     warden.user
     TCPSocket.open("127.0.0.1", params[:gate], &:read) if params[:gate]
+    cloakroom.end_other_devices if params[:others] == "before"
   end
+  after_action { cloakroom.end_other_devices if params[:others] == "after" }
 
   private
 

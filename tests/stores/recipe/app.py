@@ -235,6 +235,21 @@ class Session:
                 *pairs("FIELDS", fields | cookie_note(self.max_age))):
             self.begin([*reply, "token", token], self.max_age)
 
+    def end_copies(self) -> None:
+        token = new_id(self.user)
+        if not self.user or self.acting_as:
+            return
+        try:
+            reply = self.write("SESSION.ROTATE", "TO", token, "GRACE", 0,
+                               "META", 1, "_reconnect", secrets.token_hex(4),
+                               *pairs("FIELDS", cookie_note(self.max_age)))
+        except ReplyError as error:
+            if not str(error).startswith(("OOM", "MISCONF", "QUOTA", "TOOBIG")):
+                raise
+            return
+        if reply:
+            self.begin([*reply, "token", token], self.max_age)
+
     def ends_in(self) -> float | None:
         about = named(self.get(self.token, "NOREUSE", "NODATA", "WITHTTL") if self.token else None)
         return about["ttl"] / 1000 if about else None
@@ -318,9 +333,10 @@ def serve_devices(path: str, query: dict[str, str], session: Session) -> typing.
                 "acting_as": meta.get("acting_as") or None} for each in map(named, page)]
         case "/end":
             revoke(user, reason or "device logged out", "HANDLE", "1", query["handle"])
-        case "/end-others":
+        case "/end-others" if user:
             revoke(user, reason or "other devices logged out",
                    "ALL", "EXCEPTHANDLE", session.handle)
+            session.end_copies()
         case "/end-all":
             session.end_all(user, reason)
         case "/update-all":

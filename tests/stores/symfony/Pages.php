@@ -52,6 +52,7 @@ final class Pages implements EventSubscriberInterface
             stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $query['gate']));
             isset($query['begin']) && $this->store->beginLogin();
         }
+        ($query['others'] ?? '') === 'before' && $this->store->endOtherDevices();
         match ($page) {
             'me' => $answer = $me + $session->all()
                 + array_fill_keys(['cart', 'lang', 'count', 'role', 'factor', 'sudo'], null),
@@ -79,6 +80,7 @@ final class Pages implements EventSubscriberInterface
             'why' => $answer = ['reason' => ($ended = $this->store->whyEnded())?->reason]
                 + array_filter(['detail' => $ended->detail ?? null]),
         };
+        ($query['others'] ?? '') === 'after' && $this->store->endOtherDevices();
         return new JsonResponse($answer);
     }
 

@@ -2,6 +2,7 @@
 // start or end of an impersonation. Each stores the request's changed data in the same command, and
 // then updates `session.stored`.
 'use strict';
+const { randomBytes } = require('node:crypto');
 const { monotonicNow, realNow } = require('../clock');
 const { tokenOf } = require('../ids');
 const { invariant } = require('../invariant');
@@ -9,7 +10,7 @@ const { record } = require('../link');
 const { loginOf } = require('./create');
 const { failWithValidId } = require('./failures');
 const { LIFETIME, PYTHON_LIFETIME, nextUndo, tagOf } = require('./fields');
-const { ACTING_AS, LABEL, ifChanged, metaOption } = require('./meta');
+const { ACTING_AS, LABEL, RECONNECT, ifChanged, metaOption } = require('./meta');
 const { revokedAt } = require('./scope');
 const { State, liveState } = require('./state');
 const { fitLifetime, gainedSeconds, timeoutOptions } = require('./timeouts');
@@ -134,6 +135,26 @@ async function rotateForImpersonation(session, { id, actingAs = '' }) {
 }
 
 /**
+ * Gives the session a new id. Earlier ids end at once, and their sockets close.
+ * @param {Session} session @param {string} id
+ */
+async function rotateAgainstCopies(session, id) {
+  const { user } = session;
+  const write = new Write(session, user);
+  const gained = gainedSeconds(session);
+  const options = [
+    'GRACE', 0, ...timeoutOptions(session, user, { keepsIdle: gained === 0 }),
+    ...metaOption(session.meta(), { [RECONNECT]: randomBytes(4).toString('hex') }),
+  ];
+  const leftMs = await rotate(session, write, { id, user }, {
+    command: rotateCommand(session, { id, options }),
+    undoAfter: noUndo,
+  });
+  session.graceUntil = 0;
+  if (gained > 0) await fitLifetime(session, leftMs);
+}
+
+/**
  * Gives the session a new id and its user, by the rule "a login ends all earlier ids".
  * @param {Session} session
  * @param {{user: string, id: string, options?: Arg[]}} login
@@ -203,5 +224,6 @@ async function rotate(session, write, { id, user, actingAs, label }, plan) {
 }
 
 module.exports = {
-  rotateForImpersonation, rotateForLogin, rotateForRenewal, saveChanges, saveWithoutUser,
+  rotateAgainstCopies, rotateForImpersonation, rotateForLogin, rotateForRenewal, saveChanges,
+  saveWithoutUser,
 };

@@ -52,6 +52,7 @@ async function logIn(session, attempt) {
   const derivedId = attempt.id ? undefined : await derivedIdOf(session, attempt);
   if (session.hasLateSession) await logInLatePage(session, attempt, derivedId);
   else await storeLogin(session, attempt, derivedId);
+  session.hasEndedEarlierIds = true;
 }
 
 /**

@@ -7,6 +7,8 @@ const { counted, text } = require('../link');
 const ACTING_AS = 'acting_as';
 /** The entry by which an operator finds the session's owner. */
 const LABEL = 'user_label';
+/** The entry that makes the session's sockets reconnect whenever it changes. */
+const RECONNECT = '_reconnect';
 const SHORT_BYTES_MAX = 200;
 
 /** Cuts a label or a reason to the server's limit, between characters. @param {string} long */
@@ -52,4 +54,4 @@ function labelFinder({ label, warn = console.warn }) {
   };
 }
 
-module.exports = { ACTING_AS, LABEL, ifChanged, labelFinder, metaOption, shortened };
+module.exports = { ACTING_AS, LABEL, RECONNECT, ifChanged, labelFinder, metaOption, shortened };

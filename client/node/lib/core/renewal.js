@@ -1,8 +1,8 @@
-// Replaces a session's id with a grace period, and notices the renewals of other requests.
+// Replaces a session's id without a login, and notices the renewals of other requests.
 'use strict';
 const { realNow } = require('../clock');
-const { counted, hasCode } = require('../link');
-const { rotateForRenewal } = require('./changes');
+const { DISK_FULL, counted, hasCode } = require('../link');
+const { rotateAgainstCopies, rotateForRenewal } = require('./changes');
 const { MARKS, UNDO, fieldsOf, isSuperseded, liveUndo } = require('./fields');
 const { State } = require('./state');
 
@@ -29,6 +29,21 @@ async function renew(session, id) {
 }
 
 /**
+ * Saves the session under a new id, by the rule "other devices include copies". If another request
+ * has replaced the id first, or the server has no room, this is an ordinary save.
+ * @param {Session} session @param {string} id a random id, which no copy can derive
+ */
+async function endCopies(session, id) {
+  session.hasEndedOthers = false;
+  try {
+    await rotateAgainstCopies(session, id);
+  } catch (error) {
+    if (!hasCode(error, 'NOSESSION', 'OOM', 'QUOTA', 'TOOBIG', 'NOPERM', DISK_FULL)) throw error;
+    await session.commit();
+  }
+}
+
+/**
  * Marks the request as superseded if another one has renewed the id.
  * @param {Session} session @returns the fields of MARKS, unless the id is no longer valid
  */
@@ -50,4 +65,4 @@ async function dropExpiredUndo(session) {
   await session.send('SET', ['IFVER', version, 'DEL', 1, UNDO]).catch(() => {});
 }
 
-module.exports = { checkForRenewal, dropExpiredUndo, renew };
+module.exports = { checkForRenewal, dropExpiredUndo, endCopies, renew };

@@ -16,7 +16,7 @@ const { logIn, logInDevice } = require('./login');
 const { checkLoginMarker } = require('./login-marker');
 const { discard, end, logOutDevice, removeUser } = require('./logout');
 const { Reason } = require('./reasons');
-const { checkForRenewal, dropExpiredUndo, renew } = require('./renewal');
+const { checkForRenewal, dropExpiredUndo, endCopies, renew } = require('./renewal');
 const { CookieSession, State, isRecent, notStored } = require('./state');
 const { idleOption } = require('./timeouts');
 const { showChanges } = require('./update-all');
@@ -60,6 +60,10 @@ class Session {
   abandonedReadAt;
   /** Whether the request itself has ended a session. */
   hasEndedOwnSession = false;
+  /** Whether the request has ended the user's other devices, and `endCopies` has yet to follow. */
+  hasEndedOthers = false;
+  /** Whether a login or an impersonation of this request has ended all earlier ids. */
+  hasEndedEarlierIds = false;
   /** The id from the cookie, if that session is bound to another device. */
   refusedId = '';
   /** Whether the next commit must write the device metadata. */
@@ -172,6 +176,11 @@ class Session {
   /** Whether this is a late page, in the anonymous session that it has started. */
   get hasLateSession() {
     return this.hasLoginMarker && this.id !== '' && !this.user;
+  }
+
+  /** Whether the response must carry a new id, if it can: see `endCopies`. */
+  get mustEndCopies() {
+    return this.hasEndedOthers && !this.hasEndedEarlierIds && this.user !== '' && !this.isStale;
   }
 
   /** Whether a socket should reconnect, because the browser may not have had its new cookie yet. */
@@ -358,6 +367,11 @@ class Session {
     return renew(this, id);
   }
 
+  /** Replaces the id without a grace period. The caller checks `mustEndCopies`. */
+  endCopies(id = newId(this.user)) {
+    return endCopies(this, id);
+  }
+
   /** Ends the login. The session keeps its id and data, unless it has already ended. */
   removeUser() {
     return removeUser(this);
@@ -420,7 +434,9 @@ class Session {
     if (this.actingAs) return this.sessions.endAll(this.actingAs, undefined, this.scope, reason);
     const handle = await this.handle();
     if (!handle) throw noSession();
-    return this.sessions.endOthers(this.user, handle, this.scope, reason);
+    const count = await this.sessions.endOthers(this.user, handle, this.scope, reason);
+    this.hasEndedOthers = true;
+    return count;
   }
 
   /** @param {string} key @param {number} by */

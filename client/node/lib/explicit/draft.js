@@ -174,6 +174,7 @@ class Draft {
   /** Stores the changes, and any pending login or logout. @param {boolean} canSetCookie */
   async save(canSetCookie) {
     if (this.pending.isLeaving && !this.user) await this.logOut({ ...this.#view.data });
+    if (canSetCookie && this.mustEndCopies) await this.stage().endCopies();
     if (!this.isModified) return;
     const shownId = this.#core.id ? undefined : this.nextId;
     switch (this.#classifySave()) {
@@ -189,6 +190,11 @@ class Draft {
         break;
     }
     this.nextId = undefined;
+  }
+
+  /** Whether the next save must replace the id, which a pending login would do anyway. */
+  get mustEndCopies() {
+    return this.#core.mustEndCopies && !this.changesUser && !this.pending.isLeaving;
   }
 
   #classifySave() {

@@ -146,7 +146,7 @@ class PublicSession {
     const draft = this.#draft;
     try {
       return this.#pendingCalls > 0 || Boolean(draft.cookie.unsent) || draft.cookie.needsIssuing
-        || draft.isCookieAging || draft.isModified;
+        || draft.isCookieAging || draft.mustEndCopies || draft.isModified;
     } catch {
       return true; // `commit` will report the value that cannot be serialized as JSON.
     }
@@ -164,7 +164,7 @@ class PublicSession {
   commit({ extendCookie = true } = {}) {
     return this.#write((draft, canSetCookie) => {
       const isDue = canSetCookie && extendCookie && draft.isCookieAging && !draft.changesUser;
-      if (isDue) return draft.saveAndExtendCookie();
+      if (isDue && !draft.mustEndCopies) return draft.saveAndExtendCookie();
       return draft.save(canSetCookie);
     }).then(() => this.#draft.cookie.take());
   }

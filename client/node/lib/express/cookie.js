@@ -116,7 +116,7 @@ function recordSentId({ ids, req, res }, id) {
  * @param {any} res @param {string} id
  */
 function withdrawCookie(res, id) {
-  if (!res._header || res._headerSent !== false) return;
+  if (!res?._header || res._headerSent !== false) return;
   const isOurs = (/** @type {string} */ line) => (
     /^(set-cookie|session-token):/i.test(line) && line.includes(id));
   res._header = res._header.split('\r\n').filter((/** @type {string} */ line) => !isOurs(line))
@@ -155,4 +155,4 @@ function recordHandshakeCookie(state) {
   if (req.upgrade && ids.provisional && !req.socket?.bytesWritten) ids.sent = state.id;
 }
 
-module.exports = { recordHandshakeCookie, sendEnd, sendHeaders };
+module.exports = { recordHandshakeCookie, sendEnd, sendHeaders, withdrawCookie };

@@ -60,6 +60,8 @@ class RequestState {
     Object.assign(core, { cookieIds, cookieSession, hasLoginMarker });
     const { graceUntil, hasSocketAccess, outdatedId, refusedId } = this.core;
     Object.assign(core, { graceUntil, hasSocketAccess, outdatedId });
+    const { hasEndedEarlierIds, hasEndedOthers } = this.core;
+    Object.assign(core, { hasEndedEarlierIds, hasEndedOthers });
     core.join(this.scope);
     if (core.id === this.core.id) core.refusedId = refusedId;
     else this.ids.forget();
@@ -183,10 +185,14 @@ class RequestState {
   /** @param {Identity} identity according to the data */
   #needsNewId({ user, actingAs }) {
     const { core } = this;
-    if (!core.id || this.#eventFor(user)) return true;
+    if (!core.id || this.#eventFor(user) || (user && this.#mustEndCopies)) return true;
     if (user) return user !== core.user || actingAs !== core.actingAs;
     // After `regenerate`, anonymous data cannot stay under an id that has been replaced or ended.
     return this.#isRegenerated && core.isStale;
+  }
+
+  get #mustEndCopies() {
+    return this.core.mustEndCopies && !this.isSocket && this.#canSetCookie();
   }
 
   /** After `beginLogin`, a regenerated session's user has checked a password, and is no copy.
@@ -281,9 +287,11 @@ class RequestState {
       const { user, actingAs, hasLoggedIn } = identity;
       // Without a user, the request keeps the key, or a customer who follows would be logged in.
       if (user) this.site.impersonator.correct(session, identity);
+      const event = this.#eventFor(user);
       const wanted = {
         data, user, actingAs, hasLoggedIn, id, isImplicit, isDiscarded, mayDeriveId: false,
-        event: this.#eventFor(user), dataSource: this.#dataSource, hadUser: this.lastUser !== '',
+        event, dataSource: this.#dataSource, hadUser: this.lastUser !== '',
+        endsCopies: this.#mustEndCopies && !event && user === this.core.user,
       };
       this.#event = undefined;
       this.#queued.add(data);
@@ -451,7 +459,7 @@ class RequestState {
     const { core, ids, req: { session } } = this;
     // As in express-session, a request without an id does not save.
     if (ids.assigned && typeof ids.assigned.id !== 'string') return false;
-    if (this.#isRegenerated || this.#event || core.lacksMeta) return true;
+    if (this.#isRegenerated || this.#event || core.lacksMeta || this.#mustEndCopies) return true;
     if (!core.id) return !isEmpty(session);
     return Boolean(ids.next) || hasChanges(core, session, ids.original);
   }

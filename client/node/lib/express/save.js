@@ -7,6 +7,7 @@ const { shownUserOf } = require('../core/impersonator');
 const { Reason } = require('../core/reasons');
 const { noCookie } = require('../headers');
 const { hasCode, noSession, unless } = require('../link');
+const { withdrawCookie } = require('./cookie');
 const { isEmpty, isExpired } = require('./data');
 const { isMarked } = require('./passive');
 const { canSetCookie } = require('./response');
@@ -53,6 +54,7 @@ const DataSource = Object.freeze({
  * @property {typeof DataSource[keyof DataSource]} [dataSource]
  * @property {boolean} [hadUser] whether the request was logged in at any time
  * @property {boolean} [isImplicit] whether this is the automatic save at the end of the response
+ * @property {boolean} [endsCopies] whether only `endOtherDevices` has asked for `id`
  * @property {boolean} [isDiscarded] whether the session can be deleted after a logout
  * @property {boolean} [mayDeriveId] whether a login may use its derived id in place of `id`, which
  *   the application has not read yet
@@ -151,7 +153,8 @@ async function saveAfterEnd(session, wanted, newId) {
 }
 
 /** @param {Session} session @param {Write} wanted @param {string | undefined} newId */
-function storeData(session, { data, isImplicit }, newId) {
+function storeData(session, { data, endsCopies, isImplicit }, newId) {
+  if (newId && endsCopies) return session.endCopies(newId);
   if (newId) return session.renew(newId); // This creates the session if there is none.
   if (session.id) return session.commit();
   const mayStayUnstored = isImplicit || isEmpty(data) || session.isRefused;
@@ -179,8 +182,13 @@ async function writeForRequest(state, wanted) {
     await write(state.site, core, wanted);
     if (mustTouch && core.id) await core.touch();
   } catch (error) {
-    await rescueSentId(state, core, wanted.id);
+    if (!wanted.endsCopies) await rescueSentId(state, core, wanted.id);
     if (!isDroppedSilently(wanted, error)) throw error;
+  } finally {
+    // The id may have stayed, although the application has written the headers with the new one.
+    if (wanted.endsCopies && wanted.id && !core.cookie.includes(wanted.id)) {
+      withdrawCookie(state.res, wanted.id);
+    }
   }
 }
 
@@ -214,8 +222,9 @@ async function rescueSentId(state, core, id) {
  * the automatic save is dropped, and the page is sent all the same.
  * @param {Write} wanted @param {unknown} error
  */
-function isDroppedSilently({ id, isImplicit, dataSource }, error) {
-  return isImplicit && !id && dataSource === DataSource.STORED && hasCode(error, 'NOSESSION');
+function isDroppedSilently({ id, endsCopies, isImplicit, dataSource }, error) {
+  const needsId = id && !endsCopies;
+  return isImplicit && !needsId && dataSource === DataSource.STORED && hasCode(error, 'NOSESSION');
 }
 
 module.exports = {

@@ -26,6 +26,8 @@ final class Login
     public array $forgotten = [];
     /** Whether a login has continued in the session of its duplicate. */
     public bool $hasJoined = false;
+    /** Whether this request has stored a login, which has ended all earlier ids. */
+    public bool $isStored = false;
 
     private LoginGuard $guard = LoginGuard::AskServer;
     /** What the last isLive() has found. */
@@ -67,6 +69,7 @@ final class Login
         } finally {
             $this->authAt = $authAt;
         }
+        $this->isStored = true;
         $this->markAnonymousLogin();
     }
 
@@ -117,6 +120,7 @@ final class Login
             return;
         }
         $this->store($this->session->user, $data, $id, since: null);
+        $this->isStored = true;
     }
 
     /**

@@ -11,6 +11,7 @@ final class Renewal
 {
     /** Whether this request renewed a logged-in session's id, so that its writes must be hidden from the old id. */
     private bool $hidesWrites = false;
+    private bool $hasTriedCopies = false;
 
     public function __construct(private readonly Session $session)
     {
@@ -75,6 +76,35 @@ final class Renewal
         $this->hidesWrites = true;
         $record = $session->draft($id, $session->user, $data, $session->record->grace);
         return $this->rotate($id, $session->user, $record, ['GRACE', 0], isDerived: $isDerived);
+    }
+
+    /** Whether the request has ended the user's other devices, and no login has replaced its id instead. */
+    public function mustEndCopies(): bool
+    {
+        $session = $this->session;
+        return $session->hasEndedOthers && !$this->hasTriedCopies && $session->state === State::LoggedIn
+            && !$session->login()->isStored;
+    }
+
+    /**
+     * Ends all earlier ids and closes their sockets, by the rule "other devices include copies". This saves no other
+     * changes. Returns false if another request has replaced the id first, or if the server refuses a new one.
+     */
+    public function endCopies(#[\SensitiveParameter] string $id): bool
+    {
+        $session = $this->session;
+        $this->hasTriedCopies = true;
+        $stored = $session->record;
+        $record = new Record($stored->fields, $stored->lifetime, Ids::digest($id), actingAs: $stored->actingAs);
+        $record->meta = ['_reconnect' => bin2hex(random_bytes(4))];
+        $lifetime = $session->newLifetime;
+        try {
+            return $this->rotate($id, $session->user, $record, ['GRACE', 0]);
+        } catch (StoreException $e) {
+            return $e->isOverLimit() || $e->is('TOOBIG', 'NOPERM') ? false : throw $e;
+        } finally {
+            $session->newLifetime = $lifetime;
+        }
     }
 
     /**

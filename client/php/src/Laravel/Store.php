@@ -192,6 +192,7 @@ final class Store extends \Illuminate\Session\Store
             return $this->id;
         }
         $state->loginId = null;
+        $this->endIdCopies($state);
         // Return the pending login's id, because a middleware may build the cookie before saving the session.
         if ($state->hasNewLogin($this->attributes)) {
             $state->nextId ??= $state->session->makeId($state->session->userOf($this->attributes));
@@ -286,6 +287,7 @@ final class Store extends \Illuminate\Session\Store
         $this->ageFlashData();
         $state->saveLogout($this->attributes);
         $session = $this->current();
+        $this->endIdCopies($state);
         if ($session->isStored()) {
             try {
                 $this->commitStored($state);
@@ -589,6 +591,21 @@ final class Store extends \Illuminate\Session\Store
     {
         if ($this->state !== null && !$this->state->answered) {
             $this->state->links()->endCopies();
+        }
+    }
+
+    /** There is nothing to prepare, because getId() and save() call endIdCopies(). */
+    private function prepareNewId(): void
+    {
+    }
+
+    private function endIdCopies(RequestState $state): void
+    {
+        $session = $state->session;
+        $isDue = $session->hasEndedOthers && $session->renewal()->mustEndCopies();
+        if ($isDue && $this->serving && !$state->answered && !$state->hasNewLogin($this->attributes)) {
+            $session->renewal()->endCopies($session->makeId($session->user));
+            $this->id = $session->id;
         }
     }
 

@@ -35,6 +35,8 @@ final class IdChange
     private bool $endsOldId = false;
     /** The session id to use once the login is saved. It is embedded in the interim id that the cookie carries. */
     private ?string $successor = null;
+    /** The id that endOtherDevices() has asked for. Unlike the page's own renewal, it may be refused silently. */
+    private ?string $idAgainstCopies = null;
 
     public function __construct(private readonly RequestState $state)
     {
@@ -125,6 +127,23 @@ final class IdChange
         }
     }
 
+    /** Asks for a new id after endOtherDevices(), if the cookie can carry it. A closed session gets it at once. */
+    public function prepareEndOfCopies(): void
+    {
+        $state = $this->state;
+        if ($state->nextId !== null || ($state->bySymfony ? $state->cookie->isTooLate() : !$state->maySendCookie())) {
+            return;
+        }
+        $this->keepsId = false;
+        if (!$state->open || !self::regenerate()) {
+            $state->nextId = $this->session->makeId($this->session->user);
+        }
+        $this->idAgainstCopies = $state->nextId;
+        if (!$state->open) {
+            $state->save($state->stored);
+        }
+    }
+
     /**
      * Stores an automatic login, which the callback makes, and returns its result. The id is then final: see $keepsId.
      *
@@ -162,15 +181,20 @@ final class IdChange
             $this->session->impersonation()->store($data, $id);
             return;
         }
+        $renewal = $this->session->renewal();
+        $isReplaced = $renewal->mustEndCopies() && $renewal->endCopies($id);
+        if ($isReplaced || $id === $this->idAgainstCopies) {
+            return;
+        }
         // SimpleSAMLphp regenerates the id to keep a request out of an existing session, and expects that session to
         // remain valid under the old id.
         if ($this->state->chooseIds && !$this->endsOldId) {
-            $isForked = $this->session->renewal()->fork($data, $id);
+            $isForked = $renewal->fork($data, $id);
             if ($isForked) {
                 return;
             }
         }
-        $this->session->renewal()->renew($data, $id);
+        $renewal->renew($data, $id);
     }
 
     /**

@@ -258,6 +258,11 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
             if ($hasNewPassword) {
                 $this->endCookieCopies();
             }
+            $state = $this->store->requestState();
+            if ($state?->open && $state->session->renewal()->mustEndCopies()) {
+                // The id comes first, or a copy of the old one could fetch the new cookies.
+                $state->save();
+            }
             $rememberMe->finishCopies();
         } catch (StoreException $e) {
             $state = $this->store->requestState();

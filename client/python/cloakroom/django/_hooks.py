@@ -118,6 +118,8 @@ def _process_request(self: Any, request: Any) -> Any:
 def _save(layer: Any, session: SessionStore, request: Any, response: Any) -> Any:
     """Runs Django's own `process_response`, which saves the session and sets its cookie."""
     try:
+        if session._core.must_end_copies:
+            session._write_django_session(session._core.end_copies)
         if _passive.stays_passive(session):
             if session.accessed:
                 patch_vary_headers(response, ["Cookie"])

@@ -234,6 +234,8 @@ class CloakroomInterface(SessionInterface):
         # lost reply, that save could repeat the failed login, or go to an id that is gone.
         has_failed = core.state is UNKNOWN or PENDING in session._request.environ
         try:
+            if core.must_end_copies:
+                self.cloakroom._run(core.end_copies(session))
             if session._is_worth_storing() and not has_failed:
                 force = session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"]
                 session._commit(force=force, is_unassigned=session._is_unassigned)

@@ -104,7 +104,7 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
         core = self._opened()
         if core.token is None or self._logging_in or core.names_new_user(self):
             return core.pending_token(self)
-        return core.token
+        return core.random_token(core.user) if core.must_end_copies else core.token
 
     def renew(self) -> None:
         """Saves the session under a new id. Logging in renews the id automatically."""

@@ -72,6 +72,13 @@ class Options {
       return Map.of("ended", sessions.getObject().endDevice(user.getName(), handle, reason));
     }
 
+    @GetMapping(path = "/renew", params = "others=before")
+    Object endOthersAndRenew(HttpServletRequest request, Principal user) {
+      sessions.getObject().endOtherDevices(user.getName());
+      request.changeSessionId();
+      return Map.of();
+    }
+
     @GetMapping("/end-others")
     Object endOthers(HttpServletRequest request, Principal user, String reason) {
       // Without Spring Security's login, the attribute stands for a login of the site's own.

@@ -123,6 +123,14 @@ module Cloakroom
         @renewal_grace = grace
       end
 
+      # Lets #commit replace the id without a grace period, by the rule "other devices include copies". A login
+      # replaces it instead, and an id that no browser has been sent needs no replacement.
+      def schedule_end_of_copies
+        @ends_copies = true
+      end
+
+      def ends_copies? = @ends_copies && !user.nil? && (was_reset? || !@storage.undelivered?)
+
       # Withdraws the scheduled login or renewal.
       def cancel_scheduled
         @login = nil
@@ -228,8 +236,9 @@ module Cloakroom
         fields = dump(data)
         kind = classify_save(fields, lifetime_changed, keep_empty)
         cookie_extended = send_save(kind, fields, lifetime_changed)
+        end_copies(id, fields) if ends_copies?
         has_new_id = @storage.deliver
-        has_new_id || cookie_extended
+        has_new_id || (cookie_extended && !record.id_unusable?)
       end
 
       # Ends the session if its id was never sent to a browser.
@@ -255,7 +264,7 @@ module Cloakroom
 
       def keeps_id?
         return false if record.token.nil? || was_reset?
-        return true unless new_id?
+        return true unless new_id? || ends_copies?
 
         # By the rule "a superseded request can finish", its renewal saves the data but issues no id.
         record.superseded? && !@login
@@ -325,6 +334,7 @@ module Cloakroom
       end
 
       def log_in(fields)
+        @ends_copies = false
         # Another user's login begins a new session, and so does not continue the one that was reset.
         changes_user = user && new_user?
         @storage.continue_after_reset(fields, @login) if was_reset? && !changes_user
@@ -351,8 +361,16 @@ module Cloakroom
         may_change_slot = user && @renewal_grace.zero?
         slot_key = may_change_slot ? user : record.token
         new_id = @next_ids[user] || Ids.generate(slot_key)
-        @storage.renew(new_id, fields, @renewal_grace)
+        has_new_id = ends_copies? && end_copies(new_id, fields)
+        @storage.renew(new_id, fields, @renewal_grace) unless has_new_id
         clear_scheduled
+      end
+
+      # Returns whether the session has got +new_id+.
+      def end_copies(new_id, fields)
+        @ends_copies = false
+        @next_ids.clear
+        !record.superseded? && @storage.end_copies(new_id, fields)
       end
 
       # Returns whether to resend the cookie. If another request may have replaced the id meanwhile, this response must

@@ -8,6 +8,8 @@ module Cloakroom
       ACTING_AS = "acting_as"
       # The owner's label.
       LABEL = "user_label"
+      # Each new value makes the session's sockets reconnect.
+      RECONNECT = "_reconnect"
       SHORT_TEXT_BYTES = 200
       private_constant :SHORT_TEXT_BYTES
 

@@ -83,7 +83,8 @@ module Cloakroom
 
         data = Contents.storable(data)
         if state.committing?
-          write_at_commit(request, data) unless state.browser.passive? && state.activity.bookkeeping_only?(data)
+          is_passive = state.browser.passive? && !state.core.ends_copies? && state.activity.bookkeeping_only?(data)
+          write_at_commit(request, data) unless is_passive
         else
           state.contents.restore(data)
           state.save

@@ -98,7 +98,7 @@ module Cloakroom
       end
 
       # Like #options, with the browser's details for the device list.
-      def options_for_new_id(user) = options(user, @browser.meta)
+      def options_for_new_id(user, meta = {}) = options(user, @browser.meta.merge(meta))
 
       # Extends the absolute timeout of +record+ if it would end the session before its cookie.
       def fit_lifetime(record) = @config.fit_lifetime(record, idle_seconds(record.user), @browser)

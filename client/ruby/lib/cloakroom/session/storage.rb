@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require "securerandom"
+
 module Cloakroom
   module Session
     # Performs the writes that Core has decided on. It owns the request's Record, which a login or logout may swap
@@ -88,6 +90,19 @@ module Cloakroom
         else
           record.rotate(id, record.user, fields, *options, "GRACE", 0)
         end
+      end
+
+      # Gives the session a new id, ends all earlier ones, and makes its sockets reconnect. Returns false if another
+      # request has replaced the id first, or if the server refuses a new one.
+      def end_copies(id, wanted)
+        @config.delete_old_key(record.token)
+        options = settings.options_for_new_id(record.user, Meta::RECONNECT => SecureRandom.hex(4))
+        record.rotate(id, record.user, settings.with_lifetime_field(wanted), *options, "GRACE", 0)
+        true
+      rescue Redis::CommandError => e
+        raise unless e.is_a?(NoSession) || Connection.refusal?(e) || e.message.start_with?("TOOBIG", "NOPERM")
+
+        false
       end
 
       def log_in(id, wanted, login)

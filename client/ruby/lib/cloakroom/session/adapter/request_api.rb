@@ -54,7 +54,9 @@ module Cloakroom
           record = core.record
           raise NoSession, "the session has ended, or has another id" unless record.live? || record.device_exists?
 
-          client.end_all_devices(user, except: record.token, reason: reason)
+          count = client.end_all_devices(user, except: record.token, reason: reason)
+          core.schedule_end_of_copies if user == core.user && @state.cookie_possible? && !@state.browser.socket?
+          count
         end
       end
 
