@@ -248,15 +248,24 @@ class FrameworkDecides(RememberCase):
             self.assertNotIn("Set-Cookie", dict(tab.headers), code)
 
     def test_running_session_gets_the_secret_of_a_dropped_reply(self) -> None:
-        for code in (self.CHANGE, "Auth::id(); session()->endOtherDevices();"):
+        self.page(self.WEEK + self.REMEMBER)
+        stolen = self.browser.copy()
+        self.page(self.CHANGE, first := self.browser.copy())
+        self.page(WHO)
+        self.assertEqual(self.days(self.browser), 7)
+        self.assertEqual([self.remembered(each) for each in (stolen, first, self.browser)],
+                         [None, "ana", "ana"])
+
+    def test_ending_other_devices_ends_a_copy_of_both_cookies(self) -> None:
+        for is_restarted in (False, True):  # After a restart, the copy looks like a second tab.
             self.setUp()
-            self.page(self.WEEK + self.REMEMBER)
-            stolen = self.browser.copy()
-            self.page(code, first := self.browser.copy())
-            self.page(WHO)
-            self.assertEqual(self.days(self.browser), 7)
-            self.assertEqual([self.remembered(each) for each in (stolen, first, self.browser)],
-                             [None, "ana", "ana"], code)
+            self.page(self.REMEMBER)
+            owner, thief = (restarted(self.browser) if is_restarted else self.browser.copy()
+                            for _ in range(2))
+            self.assertEqual(self.page(WHO, thief), "ana")
+            self.page("Auth::id(); session()->endOtherDevices();", owner)
+            self.assertEqual([self.page(WHO, thief), self.remembered(thief), self.page(WHO, owner),
+                              self.remembered(owner)], [None, None, "ana", "ana"])
 
     def test_late_tab_does_not_restore_a_cookie_with_the_old_password_hash(self) -> None:
         self.page(self.REMEMBER)

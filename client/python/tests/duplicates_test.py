@@ -47,11 +47,11 @@ class CoreTest(StoreCase, unittest.TestCase):
         self.assertEqual(first.commit(), second.commit())
         self.assertEqual(self.open(first.id).data, {"cart": 3, "key0": 1, "key1": 1})
 
-    def test_logins_are_no_duplicates_with_another_path_or_without_a_secret(self):
-        for secret, path in (("of the tests", "/other"), (None, "/login")):
+    def test_logins_are_no_duplicates_with_another_path(self):
+        for secret in ("of the tests", None):
             self.sessions = Sessions(self.client, self._testMethodName, secret=secret)
             old = self.cookie()
-            logins = self.open(old), self.open(old, path)
+            logins = self.open(old), self.open(old, "/other")
             for each in logins:
                 each.login("ana")
             self.assertNotEqual(logins[0].id, logins[1].id)

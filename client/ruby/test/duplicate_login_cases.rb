@@ -98,7 +98,7 @@ module DuplicateLoginCases
 
   def test_duplicate_logins_need_a_secret_and_leave_each_other_alone_without_one
     log_in
-    ids = send_twice(true) { |_, cloakroom| cloakroom.reauth }
+    ids = refusing("SESSION.SECRET" => "NOPERM no permission") { send_twice(true) { |_, cloakroom| cloakroom.reauth } }
     assert_equal [2, [[USER]] * 2], [ids.uniq.size, ids.map { |id| data(id).keys }]
   end
 

@@ -164,18 +164,39 @@ class RememberOwnerTest < Minitest::Test
   def test_request_from_before_ending_other_devices_leaves_the_new_cookie
     late = @laptop.copy("sid", COOKIE)
     @laptop.run(&END_OTHERS)
-    assert_equal [true, true], [late.in?, @laptop.copy(COOKIE).in?]
+    refute_predicate late, :in?
+    assert_equal [nil, true], [late.response.headers["Set-Cookie"].to_s[COOKIE], @laptop.copy(COOKIE).in?]
+  end
+
+  def test_ending_other_devices_ends_a_copy_of_both_cookies
+    %i[itself restart].each do |step|
+      advance(11)
+      copy = @laptop.copy("sid", COOKIE).send(step).tap(&:in?) # After a restart, the copy looks like a second tab.
+      @laptop.send(step).run(&END_OTHERS)
+      assert_equal [false, false, true], [copy.in?, copy.restart.in?, @laptop.in?]
+      assert_equal [true, 1], [@laptop.restart.in?, handles.size]
+    end
+  end
+
+  # Loses the reply to a call that has kept the session's id, because the server has refused a new one.
+  def lose_reply_that_keeps_the_id
+    store = @laptop.request.env["cloakroom"].client.connection
+    real = store.method(:insist)
+    picky = lambda do |*args, **options|
+      args.first == "SESSION.ROTATE" ? raise(Redis::CommandError, "QUOTA no room") : real.call(*args, **options)
+    end
+    store.stub(:insist, picky) { @laptop.copy("sid", COOKIE).run(&END_OTHERS) }
   end
 
   def test_running_session_gets_the_cookie_of_a_lost_reply
     copy = @laptop.copy(COOKIE)
-    @laptop.copy("sid", COOKIE).run(&END_OTHERS)
+    lose_reply_that_keeps_the_id
     assert_equal [false, true], [copy.in?, @laptop.in?]
     assert_equal [false, true, 1], [copy.in?, @laptop.restart.in?, handles.size]
   end
 
   def test_cookie_of_a_lost_reply_is_sent_for_10_seconds_only
-    @laptop.copy("sid", COOKIE).run(&END_OTHERS)
+    lose_reply_that_keeps_the_id
     Time.stub(:now, Time.now + 11) { assert_predicate @laptop, :in? }
     refute_predicate @laptop.restart, :in?
   end

@@ -58,7 +58,7 @@ module UpdateRaceCases
       visit(@cookie) { |fast| fast.options[:reauth] = true }
       session.options[:renew] = session[USER] = 7
     end
-    assert_equal({ USER => 7, "late" => 1 }, data)
+    assert_equal({ USER => 7, "late" => 1, **GUEST }, data)
   end
 
   def test_session_update_command_adds_a_key_that_survives_a_reset
