@@ -1,4 +1,4 @@
-"""A break loses neither cart nor login, and a preset shortens no more than it must."""
+"""How long carts and logins last, by default and under the preset enforce."""
 
 from apps import NAMESPACE, App, Browser
 from cases import DAY
@@ -53,3 +53,16 @@ class Lifetimes(StoreCase):
                                  ((None, "3"), "ana", "ana"), f"on day {day}")
             self.advance(2 * DAY)
             self.assertEqual((visitor.sees("cart"), user.user), ((None, None), None))
+
+    @not_for("drop-in", "recipe")
+    def test_login_in_steady_use_ends_after_abs_or_a_longer_cookie(self) -> None:
+        for days, query in ((30, {}), (60, {"remember": 60 * DAY})):
+            with self.subTest(days=days):
+                user = Browser(self.app)
+                user.get("/login", user="ana", **query)
+                for day in range(10, days + 1, 10):
+                    self.advance(10 * DAY - SLACK)
+                    user.get("/set", key="day", value=day)
+                    self.assertEqual(user.user, "ana", f"on day {day}")
+                self.advance(DAY)
+                self.assertIsNone(user.user)
