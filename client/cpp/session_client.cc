@@ -71,6 +71,7 @@ Result<void> ReadCommon(std::string_view name, const redisReply& value, Session&
   if constexpr (!std::is_same_v<Session, SessionView>) {
     if (name == "bound") return ReadFlag(value, out.bound);
     if (name == "addresses") return ReadAddresses(value, out.addresses);
+    if (name == "name") return ReadText(value, out.name);
   }
   return {};
 }

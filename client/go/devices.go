@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 )
 
 // Device is a session of a user.
 type Device struct {
 	Handle   string            `json:"handle"`              // the session's public name, which is safe to show
+	Name     string            `json:"name"`                // such as "Chrome on macOS"
 	Current  bool              `json:"current"`             // whether this is the request's own session
 	Meta     map[string]string `json:"meta"`                // by default, "agent" and "ip"
 	ActingAs string            `json:"acting_as,omitempty"` // whom the user impersonates in it
@@ -33,7 +35,7 @@ func parseDevice(reply any) Device {
 	details := asMap(reply)
 	meta := map[string]string{}
 	for name, value := range asMap(details["meta"]) {
-		meta[asString(name)] = asString(value)
+		meta[asShown(name)] = asShown(value)
 	}
 	addresses := map[string]time.Time{}
 	for address, seen := range asMap(details["addresses"]) {
@@ -41,6 +43,7 @@ func parseDevice(reply any) Device {
 	}
 	return Device{
 		Handle:    asString(details["handle"]),
+		Name:      cmp.Or(asString(details["name"]), meta["agent"]), // A node of 0.7.0 sends none.
 		Meta:      meta,
 		ActingAs:  meta[actingAsMeta],
 		Bound:     asInt(details["bound"]) != 0,
@@ -51,12 +54,18 @@ func parseDevice(reply any) Device {
 		Ended:     asTime(details["ended"]),
 		End:       asTime(cmp.Or(details["ended"], details["deadline"])),
 		Reason:    asString(details["reason"]),
-		By:        asString(details["by"]),
-		Detail:    asString(details["detail"]),
+		By:        asShown(details["by"]),
+		Detail:    asShown(details["detail"]),
 	}
 }
 
-// Devices lists the user's sessions, the most recently used first.
+// asShown reads a text that pages show. Some JSON encoders fail on invalid UTF-8, or pass it on.
+func asShown(reply any) string {
+	return strings.ToValidUTF8(asString(reply), "\uFFFD")
+}
+
+// Devices lists the user's sessions, the most recently used first. An empty list is not nil, so
+// its JSON is [].
 func (s *Store) Devices(ctx context.Context, user string) ([]Device, error) {
 	request := s.requestOf(ctx)
 	request.state().mu.Lock()
@@ -75,10 +84,10 @@ func (s *Store) Devices(ctx context.Context, user string) ([]Device, error) {
 
 // listDevices reads all pages of the user's sessions. It marks none as current.
 func (s *Store) listDevices(ctx context.Context, user string) ([]Device, error) {
+	devices := []Device{}
 	if user == "" {
-		return nil, nil
+		return devices, nil
 	}
-	var devices []Device
 	cursor := "0"
 	for {
 		reply, err := s.call(ctx, "SESSION.LIST", s.namespace, user, "CURSOR", cursor)

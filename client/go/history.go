@@ -65,14 +65,14 @@ func (s *Store) WhyEnded(ctx context.Context) (*Device, error) {
 
 // EndedDevices lists the user's ended logins, the newest first. It needs a history too.
 func (s *Store) EndedDevices(ctx context.Context, user string) ([]Device, error) {
+	devices := []Device{}
 	if user == "" {
-		return nil, nil
+		return devices, nil
 	}
 	reply, err := s.call(ctx, "SESSION.ENDED", s.namespace, user)
 	if err != nil {
 		return nil, err
 	}
-	var devices []Device
 	for _, each := range asList(reply) {
 		devices = append(devices, parseDevice(each))
 	}

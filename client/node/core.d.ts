@@ -37,6 +37,8 @@ export interface EndOptions {
 
 export interface Login {
   handle: string;
+  /** Such as `Chrome on macOS`. It derives from the client's User-Agent, so escape it in HTML. */
+  name: string;
   agent?: string;
   ip?: string;
   meta: Record<string, string>;

@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "redis_compat/command/device_names.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/events/audit_log.h"
 #include "redis_compat/events/key_events.h"
@@ -30,6 +31,7 @@ class Services {
   [[nodiscard]] PubSub& pubsub() { return pubsub_; }
   [[nodiscard]] AuditLog& audit() { return audit_; }
   [[nodiscard]] KeyEvents& key_events() { return key_events_; }
+  [[nodiscard]] DeviceNames& device_names() { return device_names_; }
   [[nodiscard]] Tracking& tracking() { return *tracking_; }
   [[nodiscard]] ShardRpc& rpc() { return *rpc_; }
   [[nodiscard]] ShardRows& rows() { return *rows_; }
@@ -40,6 +42,7 @@ class Services {
   PubSub pubsub_;
   AuditLog audit_;
   KeyEvents key_events_;
+  DeviceNames device_names_;
   std::unique_ptr<Tracking> tracking_;
   std::unique_ptr<ShardRows> rows_;
   std::unique_ptr<RestoreTarget> restore_;

@@ -22,9 +22,9 @@ import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
 from contract import (  # noqa: E402
-    bearer, browsers, copies, databases, declarations, earlier_logins, full_disk, history,
-    impersonation, lifetimes, logins, no_secret, pairs, passive, phones, refusals, server_version,
-    unknown_logins, updates)
+    bearer, browsers, copies, databases, declarations, device_lists, earlier_logins, full_disk,
+    history, impersonation, lifetimes, logins, no_secret, pairs, passive, phones, refusals,
+    server_version, unknown_logins, updates)
 from recorded import logins as recorded, recording  # noqa: E402
 from walks import planted, suite  # noqa: E402
 
@@ -89,6 +89,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
             found[prefix + base.__name__] = base, ours | store
         if "package" in about:
             found[prefix + "Databases"] = databases.Databases, ours | store
+            found[prefix + "DeviceLists"] = device_lists.DeviceLists, ours | store
             found[prefix + "ServerVersion"] = server_version.ServerVersion, ours | store
             found[prefix + "Refusals"] = refusals.Refusals, ours | store
             found[prefix + "UnknownLogins"] = unknown_logins.UnknownLogins, ours | store

@@ -8,7 +8,7 @@
 
 #include "client/cli/console/audit_log.h"
 #include "client/cli/console/pages.h"
-#include "client/cli/format/agent_text.h"
+#include "store/base/text/device_name.h"
 
 namespace cloakroom::console {
 namespace {
@@ -58,22 +58,29 @@ std::string JsonOf(std::string_view bytes) {
 
 std::string JsonArray(const ArgList& elements) { return '[' + absl::StrJoin(elements, ",") + ']'; }
 
-/// Converts a reply to JSON. A metadata map gets an extra entry, "agent in words", with a readable
-/// form of its user agent.
-std::string JsonOf(const redisReply& reply, bool is_meta = false) {
+/// The value of `name` in an array of names and values, or nullptr.
+const redisReply* EntryNamed(const redisReply& map, std::string_view name) {
+  for (size_t i = 0; i + 1 < map.elements; i += 2)
+    if (TextIn(*map.element[i]) == name) return map.element[i + 1];
+  return nullptr;
+}
+
+/// Converts a reply to JSON. A session from a node of 0.7.0 gets the name that it lacks.
+std::string JsonOf(const redisReply& reply) {
   if (reply.type == REDIS_REPLY_NIL) return "null";
   if (reply.type == REDIS_REPLY_INTEGER) return std::to_string(reply.integer);
   if (reply.type == REDIS_REPLY_ERROR) return R"({"error":)" + JsonOf(TextIn(reply)) + '}';
   if (reply.type != REDIS_REPLY_ARRAY) return JsonOf(TextIn(reply));
   ArgList elements;
-  std::string_view agent;
-  for (size_t i = 0; i < reply.elements; ++i) {
-    const std::string_view name = i % 2 == 1 ? TextIn(*reply.element[i - 1]) : "";
-    if (name == "agent") agent = TextIn(*reply.element[i]);
-    elements.push_back(JsonOf(*reply.element[i], name == "meta"));
+  for (const redisReply* const element : PartsOf(reply)) elements.push_back(JsonOf(*element));
+  const redisReply* const meta = EntryNamed(reply, "meta");
+  const bool is_session =
+      meta != nullptr && meta->type == REDIS_REPLY_ARRAY && EntryNamed(reply, "handle") != nullptr;
+  if (is_session && EntryNamed(reply, "name") == nullptr) {
+    const redisReply* const agent = EntryNamed(*meta, "agent");
+    const std::string name = DeviceName(agent != nullptr ? TextIn(*agent) : "");
+    elements.insert(elements.end(), {JsonOf("name"), JsonOf(name)});
   }
-  if (is_meta)
-    elements.insert(elements.end(), {JsonOf("agent in words"), JsonOf(DescribeAgent(agent))});
   return JsonArray(elements);
 }
 

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/cli/format/agent_text.h"
 #include "client/cli/incident/retrier.h"
 #include "store/base/hash.h"
 #include "store/base/number.h"
+#include "store/base/text/device_name.h"
 #include "store/base/text/ip_range.h"
 
 namespace cloakroom::incident {
@@ -46,7 +46,7 @@ NamedReplies DescribeNetwork(std::string binary) {
 }
 
 NamedReplies DescribeRankedAgent(const std::string& agent) {
-  return {{"agent", TextReply(agent)}, {"device", TextReply(DescribeAgent(agent))}};
+  return {{"agent", TextReply(agent)}, {"device", TextReply(DeviceName(agent))}};
 }
 
 ReplyTree RowsOf(const Ranking& ranking, auto describe) {

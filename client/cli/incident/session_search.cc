@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "client/cli/format/agent_text.h"
 #include "client/cli/format/text_layout.h"
 #include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
@@ -25,7 +24,7 @@ TextRow MatchCells(const ReplyTree& session, TimeMs now) {
   const ReplyTree& meta = session["meta"];
   return {user.empty() ? "-" : WithLabel(user, LabelOf(session)),
           CellOf(session["handle"].text),
-          CellOf(DescribeAgent(meta["agent"].text)),
+          CellOf(NameOfDevice(session)),
           CellOf(meta["ip"].text),
           DescribeDate(session[user.empty() ? "created" : "auth_at"].Number()),
           DescribeDistance(session["seen"].Number(), now)};

@@ -7,11 +7,11 @@
 #include <set>
 #include <utility>
 
-#include "client/cli/format/agent_text.h"
 #include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
 #include "client/cli/shell/user_labels.h"
 #include "store/base/format.h"
+#include "store/base/text/device_name.h"
 #include "store/uv/uv_clock.h"
 
 namespace cloakroom {
@@ -78,7 +78,7 @@ std::string DeviceTable(const std::string& user, const ReplyTree& sessions,
   std::vector<TextRow> rows = {{"handle", "device", "address", "began", "last use"}};
   std::ranges::copy(more_heads, std::back_inserter(rows.back()));
   for (const ReplyTree& each : sessions.elements) {
-    rows.push_back({CellOf(each["handle"].text), CellOf(DescribeAgent(each["meta"]["agent"].text)),
+    rows.push_back({CellOf(each["handle"].text), CellOf(NameOfDevice(each)),
                     CellOf(each["meta"]["ip"].text), DescribeDate(each["created"].Number()),
                     Distance(each["seen"])});
     std::ranges::copy(more(each), std::back_inserter(rows.back()));
@@ -124,8 +124,16 @@ Result<RevokedSessions> RevokeOfUser(Conversation& server, const SessionsRequest
 
 }  // namespace
 
+std::string NameOfDevice(const ReplyTree& session) {
+  const std::string& name = session["name"].text;
+  return name.empty() ? DeviceName(session["meta"]["agent"].text) : name;
+}
+
 ReplyTree SessionAsMap(ReplyTree session) {
   using enum ReplyKind;
+  if (session["name"].text.empty())
+    session.elements.insert(session.elements.end(),
+                            {{kString, "name"}, {kString, NameOfDevice(session)}});
   if (!session["addresses"].is_aggregate())
     session.elements.insert(session.elements.end(),
                             {{kString, "bound"}, {kInteger, "0"}, {kString, "addresses"}, {kMap}});

@@ -17,8 +17,11 @@ struct SessionsRequest {
   bool json = false;
 };
 
-/// A listed or ended session as it is printed in JSON: a map that always has `bound` and
-/// `addresses`, which the server omits if it has neither.
+/// The `name` of a listed or ended session. The tool derives it for a node of 0.7.0.
+[[nodiscard]] std::string NameOfDevice(const ReplyTree& session);
+
+/// A listed or ended session as it is printed in JSON: a map that always has `name`, `bound` and
+/// `addresses`. The server omits the last two if it has neither.
 [[nodiscard]] ReplyTree SessionAsMap(ReplyTree session);
 
 /// Appends the rows that follow a session's own: whom it acts as, its binding, its recent

@@ -3,7 +3,7 @@ ARG BASE=docker.io/library/debian:trixie-slim
 FROM $BASE
 RUN apt-get update \
   && apt-get install -y --no-install-recommends python3-redis python3-flask python3-flaskext.wtf \
-    python3-argon2 python3-waitress python3-ua-parser \
+    python3-argon2 python3-waitress \
   && rm -rf /var/lib/apt/lists/*
 COPY client/examples/shop /site
 COPY client/python/cloakroom /site/cloakroom

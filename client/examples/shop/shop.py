@@ -17,7 +17,6 @@ from cloakroom.flask import CloakroomInterface, CloakroomSession
 from flask import abort, flash, g, render_template, request
 from flask.typing import ResponseReturnValue as Page
 from flask_wtf.csrf import CSRFError, CSRFProtect
-from ua_parser import user_agent_parser
 from werkzeug.exceptions import HTTPException
 from werkzeug.middleware.shared_data import SharedDataMiddleware
 
@@ -228,13 +227,6 @@ def log_out() -> Page:
 
 
 # Devices and the account
-
-@app.template_filter()
-def in_words(agent: str) -> str:
-    parts = user_agent_parser.Parse(agent)
-    known = [name for part in ("user_agent", "os") if (name := parts[part]["family"]) != "Other"]
-    return " on ".join(known) or "Unknown device"
-
 
 @app.get("/account")
 def account() -> Page:

@@ -5,8 +5,10 @@ declare(strict_types=1);
 namespace Cloakroom;
 
 /** One of a user's ended sessions. Times are in Unix milliseconds. */
-final class Ended
+final class Ended implements \JsonSerializable
 {
+    use Internal\DeviceJson;
+
     /**
      * @param string $reason `logout`, `revoked`, `blocked`, `cap`, `reuse`, `idle` or `absolute`
      * @param string $by the ACL account that revoked the session or blocked its user, or an empty string
@@ -14,6 +16,7 @@ final class Ended
      * @param bool $bound whether the session was bound to a key in the device
      * @param list<RecentAddress> $addresses the recent client addresses, newest first
      * @param string|null $detail the reason that the application, the store or an operator has given
+     * @param string $name as in Device
      */
     public function __construct(
         public readonly string $user,
@@ -27,6 +30,7 @@ final class Ended
         public readonly bool $bound = false,
         public readonly array $addresses = [],
         public readonly ?string $detail = null,
+        public readonly string $name = '',
     ) {
     }
 }

@@ -47,6 +47,11 @@ class Signature(SymfonyCase):
         old.other_cookies.clear()
         self.assertIsNone(old.user)
 
+    def test_json_of_a_device_has_no_digest_of_its_cookie(self) -> None:
+        device, = self.remembered().get("/listed")
+        self.assertIn(b"remember:", b" ".join(self.listed()["meta"]))
+        self.assertEqual(device["meta"].keys(), {"agent", "ip"})
+
     def test_cookie_cannot_log_an_ended_device_in_again(self) -> None:
         other = self.remembered()
         for way, log_in in itertools.product(("/end", "/logout", "/leave", "/sign-out", "/login"),

@@ -1,6 +1,6 @@
 """The result types of the typed calls, and their parsers for RESP2 and RESP3 replies."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from datetime import datetime, timezone
 from typing import Any, Callable, Generic, Literal, NamedTuple, TypeVar, cast
 
@@ -44,13 +44,29 @@ class Session:
 
 
 @dataclass(frozen=True)
-class Address:
+class _JsonObject(dict[str, Any]):
+    """A dataclass that is also a dict, because most JSON encoders know no dataclasses. The dict has
+    the same fields, with times as ISO 8601 text."""
+
+    def __post_init__(self) -> None:
+        for each in fields(self):
+            value = getattr(self, each.name)
+            self[each.name] = value.isoformat() if isinstance(value, datetime) else value
+
+    def __getitem__(self, name: str) -> Any:
+        """Returns the attribute. Django's templates try this first, and their filters need a
+        datetime."""
+        return vars(self)[name]
+
+
+@dataclass(frozen=True)
+class Address(_JsonObject):
     address: str
     seen: datetime  # When the session was last used from this address.
 
 
 @dataclass(frozen=True)
-class Device:
+class Device(_JsonObject):
     handle: str
     current: bool
     meta: dict[str, str]
@@ -60,10 +76,11 @@ class Device:
     bound: bool = False  # Whether the session is bound to a key in the device.
     addresses: list[Address] = field(default_factory=list)  # Recent addresses, newest first.
     acting_as: str | None = None  # Whom the user impersonates on this device.
+    name: str = ""  # Such as "Chrome on macOS".
 
 
 @dataclass(frozen=True)
-class Ended:
+class Ended(_JsonObject):
     reason: str  # One of logout, revoked, blocked, cap, reuse, idle and absolute.
     by: str | None  # The account that has revoked the session.
     user: str
@@ -76,6 +93,7 @@ class Ended:
     addresses: list[Address] = field(default_factory=list)
     detail: str | None = None  # The reason that the application, the store or an operator gave.
     acting_as: str | None = None
+    name: str = ""
 
 
 @dataclass(frozen=True)
@@ -143,8 +161,19 @@ def joined(reply: Any, has_ttl: bool) -> Stored:
                   named(parts[meta_at:fields_at]) if has_login_meta else {}, due_within_s)
 
 
+def _shown(value: bytes) -> str:
+    """Decodes a text that pages show. The surrogates of `text` would fail their encoding."""
+    return value.decode("utf-8", "replace")
+
+
 def _meta(of: dict[str, Any]) -> dict[str, str]:
-    return {key: value for key, value in texts(of["meta"]).items() if key != VALID_UNTIL}
+    return {_shown(key.encode("utf-8", "surrogateescape")): _shown(value)
+            for key, value in named(of["meta"]).items() if key != VALID_UNTIL}
+
+
+def _name(of: dict[str, Any], meta: dict[str, str]) -> str:
+    """A node of 0.7.0 sends no name."""
+    return _shown(of.get("name", b"")) or meta.get("agent", "")
 
 
 def _addresses(of: dict[str, Any]) -> list[Address]:
@@ -156,16 +185,18 @@ def device(reply: Any) -> Device:
     meta = _meta(of)
     return Device(text(of["handle"]), bool(of["current"]), meta,
                   moment(of["created"]), moment(of["seen"]), moment(of["deadline"]),
-                  bool(of.get("bound")), _addresses(of), meta.get(ACTING_AS) or None)
+                  bool(of.get("bound")), _addresses(of), meta.get(ACTING_AS) or None,
+                  _name(of, meta))
 
 
 def ended(reply: Any) -> Ended:
     of = named(reply)
     meta = _meta(of)
-    return Ended(text(of["reason"]), text(of["by"]) or None, text(of["user"]), text(of["handle"]),
-                 meta, moment(of["created"]), moment(of["seen"]), moment(of["ended"]),
-                 bool(of.get("bound")), _addresses(of), text(of.get("detail", b"")) or None,
-                 meta.get(ACTING_AS) or None)
+    return Ended(text(of["reason"]), _shown(of["by"]) or None, _shown(of["user"]),
+                 text(of["handle"]), meta, moment(of["created"]), moment(of["seen"]),
+                 moment(of["ended"]), bool(of.get("bound")), _addresses(of),
+                 _shown(of.get("detail", b"")) or None, meta.get(ACTING_AS) or None,
+                 _name(of, meta))
 
 
 def user(reply: Any) -> User:

@@ -29,7 +29,7 @@ void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& re
     args.erase(args.begin(), args.begin() + 2);
   }
   const Revoker revoker = Revoker::Read(record.by);
-  reply.Map((revoker.detail.empty() ? 9 : 10) + DeviceEntries(device));
+  reply.Map((revoker.detail.empty() ? 10 : 11) + DeviceEntries(device));
   reply.Pair("ns", record.ns);
   reply.Pair("user", record.user);
   WriteHandle(record.handle, reply);
@@ -43,6 +43,10 @@ void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& re
   for (const std::string_view arg : args) reply.Bulk(arg);
   WriteDevice(ctx, device, record.created, reply);
   if (!revoker.detail.empty()) reply.Pair("detail", revoker.detail);
+  std::string_view agent;
+  for (size_t i = 0; i + 1 < args.size(); i += 2)
+    if (args[i] == kAgentMeta) agent = args[i + 1];
+  reply.Pair("name", ctx.services.device_names().Of(agent));
 }
 
 namespace {

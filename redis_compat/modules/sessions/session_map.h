@@ -7,6 +7,8 @@
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
+#include "redis_compat/dispatch/services.h"
+#include "store/base/text/device_name.h"
 #include "store/base/text/ip_range.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
@@ -20,14 +22,6 @@ inline void WriteMeta(const SessionView& session, const FieldNames& names, Reply
   reply.Map(CountClientMeta(session, names));
   ForEachClientMeta(session, names,
                     [&](const SessionItem& item) { reply.Pair(item.name, item.value); });
-}
-
-/// Writes the metadata that describe the device, which are all but kReconnectMeta.
-inline void WriteListedMeta(const SessionView& session, const FieldNames& names, Reply& reply) {
-  reply.Map(CountClientMeta(session, names) - (FindMeta(session, names, kReconnectMeta) ? 1 : 0));
-  ForEachClientMeta(session, names, [&](const SessionItem& item) {
-    if (item.name != kReconnectMeta) reply.Pair(item.name, item.value);
-  });
 }
 
 /// Writes the name and the value of each existing field for which `is_wanted(name)`. The header at
@@ -133,7 +127,7 @@ inline void WriteListed(const CommandContext& ctx, const SessionView& session,
   const SessionDevice device = SessionDevice::Read(DeviceBytes(session, names));
   const TimeMs remembered = device.remembered ? session.created + device.remembered->until : 0;
   const bool is_remembered = remembered > ctx.now;
-  reply.Map((with_user ? 9 : 8) + DeviceEntries(device) + (is_remembered ? 1 : 0));
+  reply.Map((with_user ? 10 : 9) + DeviceEntries(device) + (is_remembered ? 1 : 0));
   if (with_user) reply.Pair("user", session.user);
   WriteHandle(handle, reply);
   reply.NamedInteger("created", ctx.ToWall(session.created));
@@ -142,12 +136,20 @@ inline void WriteListed(const CommandContext& ctx, const SessionView& session,
   reply.NamedInteger("deadline", ctx.ToWall(deadline));
   reply.NamedInteger("abs", ctx.ToWall(std::max(session.abs(), remembered)));
   reply.Bulk("meta");
-  WriteListedMeta(session, names, reply);
+  // kReconnectMeta does not describe the device.
+  reply.Map(CountClientMeta(session, names) - (FindMeta(session, names, kReconnectMeta) ? 1 : 0));
+  std::string_view name = kUnknownDevice;
+  ForEachClientMeta(session, names, [&](const SessionItem& item) {
+    if (item.name != kReconnectMeta) reply.Pair(item.name, item.value);
+    if (item.name == kAgentMeta) name = ctx.services.device_names().Of(item.value);
+  });
   reply.NamedInteger("current", current ? 1 : 0);
   WriteDevice(ctx, device, session.created, reply);
-  if (!is_remembered) return;
-  reply.Bulk("remembered");
-  reply.Integer(ctx.ToWall(remembered));
+  if (is_remembered) {
+    reply.Bulk("remembered");
+    reply.Integer(ctx.ToWall(remembered));
+  }
+  reply.Pair("name", name);
 }
 
 }  // namespace cloakroom

@@ -34,8 +34,9 @@ def plain(value: Any) -> Any:
     if isinstance(value, list):
         return [plain(each) for each in value]
     if isinstance(value, dict):
+        derived = [b"name"] if b"handle" in value else []
         return {plain(name): plain(each) for name, each in value.items()
-                if name not in (b"reauth", b"at", b"reused")}
+                if name not in (b"reauth", b"at", b"reused", *derived)}
     return value
 
 

@@ -180,6 +180,16 @@ def devices(request):
             for each in request.session.devices()]
 
 
+@page("listed", needs_cloakroom=True)
+def listed(request):
+    return request.session.devices()
+
+
+@page("ended", needs_cloakroom=True)
+def ended(request):
+    return request.session.ended_devices()
+
+
 @page("end", needs_cloakroom=True)
 def end(request):
     request.session.end_device(request.GET["handle"], reason=request.GET.get("reason"))

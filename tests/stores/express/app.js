@@ -84,6 +84,8 @@ const STORE_PAGES = {
   incr: async (req) => void await req.sessionStore.increment(req, 'count'),
   reauth: (req) => req.sessionStore.reauth(req).then(() => PAGES.set(req)),
   devices: async (req) => (await req.sessionStore.devices(req)).map(deviceOf),
+  listed: (req) => req.sessionStore.devices(req),
+  ended: (req) => req.sessionStore.endedDevices(req),
   end: async (req) => void await req.sessionStore.endDevice(req, req.query.handle, req.query),
   'end-others': async (req) => void await req.sessionStore.endOtherDevices(req, req.query),
   'end-all': async (req) => void await req.sessionStore.endAllDevices(req, req.query),

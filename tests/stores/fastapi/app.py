@@ -66,6 +66,16 @@ async def devices(session=gated):
             for each in await session.devices()]
 
 
+@app.get("/listed")
+async def listed(session=gated):
+    return await session.devices()
+
+
+@app.get("/ended")
+async def ended_devices(session=gated):
+    return JSONResponse(await session.ended_devices())  # Starlette's way
+
+
 @app.get("/why")
 async def why(session=gated):
     ended = await session.why_ended()

@@ -46,6 +46,8 @@ const PAGES = {
   async devices(session) {
     return (await session.devices()).map((device) => ({ ...device, acting_as: device.actingAs }));
   },
+  listed: (session) => session.devices(),
+  ended: (session) => session.endedDevices(),
   end: async (session, { handle, reason }) => void await session.endDevice(handle, { reason }),
   'end-others': async (session, { reason }) => void await session.endOtherDevices({ reason }),
   'end-all': async (session, { reason }) => void await session.endAllDevices({ reason }),

@@ -164,6 +164,16 @@ def devices():
             for each in session.devices()]
 
 
+@page("listed", needs_cloakroom=True)
+def listed():
+    return session.devices()
+
+
+@page("ended", needs_cloakroom=True)
+def ended():
+    return session.ended_devices()
+
+
 @page("end", needs_cloakroom=True)
 def end():
     session.end_device(request.args["handle"], reason=request.args.get("reason"))

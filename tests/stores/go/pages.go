@@ -152,6 +152,10 @@ func devicePage(ctx context.Context, r *http.Request, s session, devices *cloakr
 	switch r.URL.Path {
 	case "/devices":
 		return showDevices(ctx, devices, s.user())
+	case "/listed":
+		return devices.Devices(ctx, s.user())
+	case "/ended":
+		return devices.EndedDevices(ctx, s.user())
 	case "/ends":
 		return showEnd(s)
 	case "/why":

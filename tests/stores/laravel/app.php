@@ -42,6 +42,10 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
             $row = static fn ($d): array =>
                 ['handle' => $d->handle, 'current' => $d->current, 'acting_as' => $d->actingAs ?? null] + $d->meta;
             return array_map($row, $session->devices());
+        case 'listed':
+            return $session->devices();
+        case 'ended':
+            return response()->json($session->endedDevices());
         case 'why':
             $ended = $session->whyEnded();
             return ['reason' => $ended?->reason] + array_filter(['detail' => $ended->detail ?? null]);

@@ -139,6 +139,8 @@ switch ($path) {
             '/end' => $store->endDevice($_GET['handle'], ...$reason),
             '/end-others' => $store->endOtherDevices(...$reason),
             '/end-all' => $store->endAllDevices(...$reason),
+            '/listed' => $answer = $store->devices(),
+            '/ended' => $answer = $store->endedDevices(),
             '/ends' => $answer->seconds = $store->endsIn(),
             '/update-all' => isset($_GET['value'])
                 ? $store->updateAllDevices([$_GET['key'] => $_GET['value']], user: $_GET['user'])

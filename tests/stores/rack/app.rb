@@ -106,13 +106,20 @@ class Site
     return json({}, 501) unless @cloakroom
 
     case path
-    when "/devices" then json(@cloakroom.devices.map { |device| device.meta.merge(device.to_h) })
+    when "/devices", "/listed", "/ended" then json(list(path))
     when "/reauth" then reauth
     when "/reset" then @cloakroom.client.end_all_devices(params["user"]).then { log_in }
     when "/why" then json(why)
     when "/ends" then json({ seconds: @cloakroom.ends_in })
     else json({}, act(path) ? 200 : 404)
     end
+  end
+
+  def list(path)
+    return @cloakroom.ended_devices if path == "/ended"
+    return @cloakroom.devices if path == "/listed"
+
+    @cloakroom.devices.map { |device| device.meta.merge(device.to_h) }
   end
 
   def why = { reason: nil }.merge(@cloakroom.why_ended.to_h.slice(:reason, :detail).compact)

@@ -134,6 +134,8 @@ class DevicesController < ApplicationController
 
   def incr = cloakroom.increment(:count)
 
+  def listed = render(json: cloakroom.devices)
+  def ended = render(json: cloakroom.ended_devices)
   def devices = render(json: cloakroom.devices.map { |device| device.meta.merge(device.to_h) })
 
   def end = cloakroom.end_device(params[:handle], reason: params[:reason])
@@ -164,7 +166,7 @@ Shop.routes.draw do
   %w[me set unset login renew reauth logout leave impersonate unimpersonate].each do |path|
     get path, to: "sessions##{path}"
   end
-  %w[incr devices end end-others end-all reset update-all why ends].each do |path|
+  %w[incr devices listed ended end end-others end-all reset update-all why ends].each do |path|
     get path, to: "devices##{path.tr("-", "_")}"
   end
 end

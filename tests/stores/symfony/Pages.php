@@ -70,6 +70,8 @@ final class Pages implements EventSubscriberInterface
             'logout' => array_map($call, [['invalidate'], ['leave']]),
             'leave' => array_map($call, [['leave'], ['flash', 'add', 'notice', 'bye']]),
             'devices' => $answer = array_map($row, $this->store->devices()),
+            'listed' => $answer = $this->store->devices(),
+            'ended' => $answer = $this->store->endedDevices(),
             'end' => $this->store->endDevice($query['handle'], ...$reason),
             'end-others' => $this->store->endOtherDevices(...$reason),
             'end-all' => $this->store->endAllDevices(...$reason),

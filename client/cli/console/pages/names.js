@@ -1,4 +1,4 @@
-// Display names for users and devices, and links to their pages.
+// Display names for users, and links to their pages.
 
 import { encode, named } from './store.js';
 
@@ -45,9 +45,6 @@ export const hasText = (fields, text) => [...Object.values(fields), joined(field
 
 /** @param {Fields} fields @returns {string | undefined} */
 export const userName = fields => fullName(fields) || fields.username || fields.email;
-
-/** @param {Fields} session */
-export const deviceName = session => named(session.meta)['agent in words'] || 'Unknown device';
 
 /** The label of a session's user, or ''. @param {Fields} session @returns {string} */
 export const labelOf = session => named(session.meta).user_label ?? '';

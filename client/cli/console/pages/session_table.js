@@ -1,6 +1,6 @@
 // The rows of the Sessions page: each session with its user's name and a button that ends it.
 
-import { ONLY_NAMES, addressOf, deviceName, fieldsOf, labelOf, userName } from './names.js';
+import { ONLY_NAMES, addressOf, fieldsOf, labelOf, userName } from './names.js';
 import { mayIn } from './rights.js';
 import { ask, named, revoke } from './store.js';
 import { confirmLogout, failure, h, make, moment, table } from './view.js';
@@ -29,8 +29,8 @@ function userCell(ns, session, record = {}) {
 /** @param {string} ns @param {Fields} session */
 function deviceCell(ns, session) {
   const { agent = '' } = named(session.meta);
-  return make('span', { title: agent }, h('bdi', deviceName(session)),
-    agent !== deviceName(session) && h('small', h('bdi', agent)), remarks(ns, session));
+  return make('span', { title: agent }, h('bdi', session.name),
+    agent !== session.name && h('small', h('bdi', agent)), remarks(ns, session));
 }
 
 /**
@@ -82,7 +82,7 @@ export async function sessionTable(ns, notice) {
     const { value } = /** @type {HTMLButtonElement} */ (event.currentTarget);
     const session = shown.find(each => each.handle === value);
     if (!session) return;
-    confirmLogout('End this session?', { ns, id: session.user }, deviceName(session),
+    confirmLogout('End this session?', { ns, id: session.user }, session.name,
       reason => end(session, reason, redraw));
   }
 
@@ -94,7 +94,7 @@ export async function sessionTable(ns, notice) {
       ? make('span.badge', { role: 'status' }, outcomes.get(session.handle))
       : session.user && make('button.danger', {
         value: session.handle, click: event => confirmEnd(event, redraw),
-        'aria-label': `End: user ${session.user} on ${deviceName(session)}`,
+        'aria-label': `End: user ${session.user} on ${session.name}`,
       }, 'End');
     return table(['User', 'Device', 'Address', 'Logged in', 'Last used', ...mayEnd ? [''] : []],
       shown.map(each => [userCell(ns, each, records.get(each.user)), deviceCell(ns, each),

@@ -2,7 +2,7 @@
 
 import { accessCard } from './block.js';
 import { fieldsCard } from './fields.js';
-import { ONLY_NAMES, addressOf, deviceName, fieldsOf, firstLabel, userName } from './names.js';
+import { ONLY_NAMES, addressOf, fieldsOf, firstLabel, userName } from './names.js';
 import { impersonations } from './sessions.js';
 import { ask, attempt, isDenied, named, read, revoke } from './store.js';
 import { card, confirmLogout, confirmThen, count, failure, h, later, make, moment, table }
@@ -38,7 +38,7 @@ function whyCell({ reason, by, detail }) {
 /** @param {string} ns @param {Fields} session */
 function deviceCells(ns, session) {
   const { agent = '' } = named(session.meta);
-  return [h('span', make('bdi.device', { title: agent }, deviceName(session)),
+  return [h('span', make('bdi.device', { title: agent }, session.name),
     h('small', h('code', session.handle)), remarks(ns, session)),
   addressList(session), moment(session.created)];
 }
@@ -84,7 +84,7 @@ async function devices({ ns, id }, end, showLabel) {
     return h('div', table(['Device', 'Address', 'Logged in', 'Last used', 'Ends', ''],
       sessions.map(named).map(each => [
         ...deviceCells(ns, each), moment(each.seen), moment(each.deadline),
-        button('End', 'End this session?', deviceName(each), ['HANDLE', '1', each.handle])])),
+        button('End', 'End this session?', each.name, ['HANDLE', '1', each.handle])])),
     lostIdNotice(sessions));
   }).catch(failure);
   return card('Devices', button('End all sessions', 'End all sessions?', 'all devices', ['ALL']),

@@ -1,7 +1,7 @@
 // The user lists: all user records, users with a label, logged-in users and blocked users.
 
 import {
-  LAST, NAME_FIELDS, ONLY_NAMES, addressOf, deviceName, fieldsOf, firstLabel, folded, fullName,
+  LAST, NAME_FIELDS, ONLY_NAMES, addressOf, fieldsOf, firstLabel, folded, fullName,
   hasText, labelOf,
 } from './names.js';
 import { mayIn } from './rights.js';
@@ -200,7 +200,7 @@ export async function loggedIn(ns, text) {
       const page = await read('SESSION.SCAN', ns, ...options, 'ALL');
       return page && [page[0], page[1].map(named)
         .filter(each => each.user && hasText({ id: each.user, label: labelOf(each) }, text))
-        .map(each => [each.user, labelOf(each), deviceName(each), named(each.meta).ip]),
+        .map(each => [each.user, labelOf(each), each.name, named(each.meta).ip]),
       page[1].length];
     },
   };

@@ -133,6 +133,7 @@ struct EndedSession {
   NamedValues meta;
   bool bound = false;                      // whether it was bound to a device
   std::vector<RecentAddress> addresses{};  // the newest first
+  std::string name{};                      // as in ListedSession
 };
 
 struct ListedSession {
@@ -146,6 +147,7 @@ struct ListedSession {
   NamedValues meta;
   bool bound = false;                      // whether it is bound to a device
   std::vector<RecentAddress> addresses{};  // the newest first
+  std::string name{};                      // such as "Chrome on macOS". Empty from a node of 0.7.0.
 };
 
 struct SessionPage {

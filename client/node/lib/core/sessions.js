@@ -73,14 +73,16 @@ function replacementIn(id, error) {
 function loginOf(reply, time) {
   const login = record(reply);
   const meta = record(login.meta);
-  const dates = ['created', 'seen', time].map((name) => [name, new Date(Number(login[name]))]);
+  const dates = ['created', 'seen', time].map((key) => [key, new Date(Number(login[key]))]);
   const { agent, ip } = meta;
   const addresses = Object.entries(record(login.addresses))
     .map(([address, seen]) => ({ address, seen: new Date(Number(seen)) }));
   const bound = Number(login.bound) === 1;
   const actingAs = meta[ACTING_AS] || null;
+  const name = login.name ?? agent ?? ''; // A node of 0.7.0 sends none.
   return {
-    handle: login.handle, agent, ip, meta, bound, addresses, actingAs, ...Object.fromEntries(dates),
+    handle: login.handle, name, agent, ip, meta, bound, addresses, actingAs,
+    ...Object.fromEntries(dates),
   };
 }
 

@@ -42,7 +42,8 @@ final class Users
     private static function endedOf(array $reply): Ended
     {
         $row = Connection::map($reply);
-        $rest = [$row['created'], $row['seen'], $row['ended'], ...self::deviceOf($row), $row['detail'] ?? null];
+        $rest = [$row['created'], $row['seen'], $row['ended'], ...self::deviceOf($row)];
+        $rest['detail'] = $row['detail'] ?? null;
         return new Ended($row['user'], $row['handle'], $row['reason'], $row['by'], ...$rest);
     }
 
@@ -179,13 +180,16 @@ final class Users
      * Extracts the device details from a server reply.
      *
      * @param array<mixed> $row a listed or ended session
-     * @return array{array<string, string>, bool, list<RecentAddress>} the session's `meta`, `bound` and `addresses`
+     * @return array{meta: array<string, string>, bound: bool, addresses: list<RecentAddress>, name: string}
      */
     private static function deviceOf(array $row): array
     {
         $pairs = array_chunk($row['addresses'] ?? [], 2);
         $addresses = array_map(static fn (array $pair) => new RecentAddress(...$pair), $pairs);
-        return [Connection::map($row['meta']), (bool) ($row['bound'] ?? false), $addresses];
+        $meta = Connection::map($row['meta']);
+        $name = $row['name'] ?? $meta['agent'] ?? '';    // A node of 0.7.0 sends none.
+        $bound = (bool) ($row['bound'] ?? false);
+        return ['meta' => $meta, 'bound' => $bound, 'addresses' => $addresses, 'name' => $name];
     }
 
     /** @return list<array<mixed>> all rows of SESSION.LIST */

@@ -67,6 +67,16 @@ class Options {
       }).toList();
     }
 
+    @GetMapping("/listed")
+    Object listed(Principal user) {
+      return sessions.getObject().devices(user.getName());
+    }
+
+    @GetMapping("/ended")
+    Object ended(Principal user) {
+      return sessions.getObject().endedDevices(user.getName());
+    }
+
     @GetMapping("/end")
     Object end(Principal user, String handle, String reason) {
       return Map.of("ended", sessions.getObject().endDevice(user.getName(), handle, reason));

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "json"
 require_relative "codec"
 require_relative "connection"
 require_relative "link_meta"
@@ -12,14 +13,23 @@ require_relative "users"
 module Cloakroom
   # The session store for Rack and Rails.
   module Session
+    # Lets a Struct become a JSON object, with times in ISO 8601. Without ActiveSupport, it would become its +inspect+.
+    module JsonObject
+      def to_json(*args)
+        to_h.transform_values { |value| value.is_a?(Time) ? value.getutc.strftime("%FT%T.%LZ") : value }.to_json(*args)
+      end
+    end
+
     # An address from which a session was used, and the time of its last use.
-    RecentAddress = Struct.new(:address, :seen)
+    RecentAddress = Struct.new(:address, :seen).include(JsonObject)
 
     # An entry in a user's list of active sessions.
-    Device = Struct.new(:handle, :current, :created, :seen, :deadline, :meta, :bound, :addresses, :acting_as)
+    Device = Struct.new(:handle, :current, :created, :seen, :deadline, :meta, :bound, :addresses, :acting_as, :name)
+                   .include(JsonObject)
 
     # An ended session, as recorded by the +history+ policy.
-    Ending = Struct.new(:user, :handle, :reason, :by, :created, :seen, :ended, :meta, :bound, :addresses, :detail)
+    Ending = Struct.new(:user, :handle, :reason, :by, :created, :seen, :ended, :meta, :bound, :addresses, :detail,
+                        :name).include(JsonObject)
 
     # Manages the sessions of one namespace. It works without a request, so jobs and admin pages can use it.
     class Client
@@ -208,7 +218,9 @@ module Cloakroom
 
       def build(type, reply)
         values = { "bound" => 0, "addresses" => [], "detail" => nil }.merge(Client.pairs(reply))
-        values["acting_as"] = Meta.acting_as(Client.pairs(values["meta"]))
+        meta = Client.pairs(values["meta"])
+        values["acting_as"] = Meta.acting_as(meta)
+        values["name"] ||= meta.fetch("agent", "") # A node of 0.7.0 sends none.
         type.new(*type.members.map { |name| convert(name, values.fetch(name.to_s)) })
       end
 
@@ -218,7 +230,7 @@ module Cloakroom
         when :current, :bound then value == 1
         when :addresses then recent_addresses(value)
         when :meta then public_meta(value)
-        else value && Client.text(value)
+        else value && Client.text(value).scrub
         end
       end
 

@@ -164,16 +164,17 @@ TEST_F(SessionModuleTest, ListShowsNoTokensAndMarksTheCurrent) {
   const std::string reply = h.Run("SESSION.LIST", "shop", "ana", "CURRENT", first);
   EXPECT_EQ(reply.find(first), std::string::npos);
   EXPECT_EQ(reply.find(second), std::string::npos);
-  EXPECT_EQ(reply.substr(0, 18), "*2\r\n$1\r\n0\r\n*2\r\n*16");
+  EXPECT_EQ(reply.substr(0, 18), "*2\r\n$1\r\n0\r\n*2\r\n*18");
   const std::string handle = BulksIn(h.Run("SESSION.GET", first)).at(5);
-  const std::string last = reply.substr(reply.rfind("*16\r\n"));
-  EXPECT_EQ(last, "*16\r\n" + Bulk("handle") + Bulk(handle) + Bulk("created") + Int(created) +
+  const std::string last = reply.substr(reply.rfind("*18\r\n"));
+  EXPECT_EQ(last, "*18\r\n" + Bulk("handle") + Bulk(handle) + Bulk("created") + Int(created) +
                       Bulk("seen") + Int(created) + Bulk("auth_at") + Int(created) +
                       Bulk("deadline") + Int(created + 1'800'000) + Bulk("abs") +
                       Int(created + 2'592'000'000) + Bulk("meta") + "*2\r\n" + Bulk("agent") +
-                      Bulk("Firefox") + Bulk("current") + ":1\r\n");
+                      Bulk("Firefox") + Bulk("current") + ":1\r\n" + Bulk("name") +
+                      Bulk("Firefox"));
   h.UseProtocol(3);
-  EXPECT_EQ(h.Run("SESSION.LIST", "shop", "ana").substr(0, 17), "*2\r\n$1\r\n0\r\n*2\r\n%8");
+  EXPECT_EQ(h.Run("SESSION.LIST", "shop", "ana").substr(0, 17), "*2\r\n$1\r\n0\r\n*2\r\n%9");
   h.UseProtocol(2);
 
   const std::string page = h.Run("SESSION.LIST", "shop", "ana", "COUNT", "1");

@@ -12,7 +12,13 @@ import java.util.Map;
  */
 public record EndedDevice(
     String user, String handle, String agent, String ip, Instant created, Instant seen,
-    Instant ended, String reason, String by, String detail, String actingAs) {
+    Instant ended, String reason, String by, String detail, String actingAs, String name) {
+  /** Creates a record with an empty name. */
+  public EndedDevice(String user, String handle, String agent, String ip, Instant created,
+      Instant seen, Instant ended, String reason, String by, String detail, String actingAs) {
+    this(user, handle, agent, ip, created, seen, ended, reason, by, detail, actingAs, "");
+  }
+
   /** Creates a record without a detail, of a session that has impersonated nobody. */
   public EndedDevice(String user, String handle, String agent, String ip, Instant created,
       Instant seen, Instant ended, String reason, String by) {
@@ -25,6 +31,6 @@ public record EndedDevice(
         Device.meta(named, "agent"), Device.meta(named, "ip"), named.get("created").time(),
         named.get("seen").time(), named.get("ended").time(), named.get("reason").text(),
         named.get("by").text(), named.containsKey("detail") ? named.get("detail").text() : null,
-        Device.actingAs(named));
+        Device.actingAs(named), Device.nameOf(named));
   }
 }
