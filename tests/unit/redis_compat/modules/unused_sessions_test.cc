@@ -204,9 +204,9 @@ TEST_F(UnusedSessionsTest, HistoryAndEvictableKeysGoFirst) {
   while (!h.shard.Sweep(1000)) {
   }
   ASSERT_GT(space().history().bytes(HistoryRank::kRevocation), 0U);
-  Fill(500, 1000);
+  Fill(5000, 1000);  // So the forms are no flood, which revocation records would outlast.
   Limit(0, EvictionPolicy::kAllKeysLru);
-  for (int i = 0; i < 1000 && Evicted() == 0; ++i) Crawl(1);
+  for (int i = 0; i < 10'000 && Evicted() == 0; ++i) Crawl(1);
   EXPECT_FALSE(Lives(forms[0]));
   EXPECT_EQ(h.shard.keys().Size(0), 0U);
   EXPECT_EQ(space().history().bytes(), 0U);
