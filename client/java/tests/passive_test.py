@@ -117,7 +117,7 @@ class History(ShopCase):
         self.policy("history", "1d")
 
     def details(self, user: str) -> list[str | None]:
-        return [each["detail"] for each in Browser(self.app).get("/ended", user=user)]
+        return [each["detail"] for each in Browser(self.app).get("/ended-of", user=user)]
 
     def label(self, browser: Browser) -> str:
         return named(self.stored(browser)["meta"]).get("user_label", b"").decode()

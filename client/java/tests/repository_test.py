@@ -195,7 +195,7 @@ class Repository(ShopCase):
         browser = Browser(self.app, "A" * 300)
         browser.get("/login", user=self.name)
         browser.get("/logout")
-        ended, = browser.get("/ended", user=self.name)
+        ended, = browser.get("/ended-of", user=self.name)
         self.assertEqual([ended[key] for key in ("user", "agent", "ip", "reason")],
                          [self.name, "A" * 256, "127.0.0.1", "logout"])
 

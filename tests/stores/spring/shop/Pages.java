@@ -169,7 +169,7 @@ class Pages {
     return Map.of();
   }
 
-  @GetMapping("/ended")
+  @GetMapping("/ended-of")
   List<EndedDevice> ended(String user) {
     return sessions.getObject().endedDevices(user);
   }
