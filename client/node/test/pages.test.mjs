@@ -57,10 +57,11 @@ for (const [page, start] of Object.entries(SITES)) {
     await run(enter);
     assert.deepEqual(await run(who), ['ana', 'sam']);
     await run(leave);
-    assert.deepEqual([await run(who), await run(endOthers)], [['sam', null], ['sam', 0]]);
+    assert.deepEqual(await run(who), ['sam', null]);
     await client.sendCommand(['TEST.ADVANCE', String(4 * 3600000)]);
     for (const [path, hours] of [['/unread', 6], ['/unread', 6], ['/', 10]]) {
       assert.equal(Math.round((await run(endsIn, path))[1] / 3600), hours, path);
     }
+    assert.deepEqual(await run(endOthers), ['sam', 0]);
   });
 }

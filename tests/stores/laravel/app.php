@@ -45,7 +45,7 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
         case 'listed':
             return $session->devices();
         case 'ended':
-            return response()->json($session->endedDevices());
+            return $session->endedDevices();
         case 'why':
             $ended = $session->whyEnded();
             return ['reason' => $ended?->reason] + array_filter(['detail' => $ended->detail ?? null]);
