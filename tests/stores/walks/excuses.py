@@ -48,6 +48,9 @@ class Excuse(enum.Enum):
     MISSED_ID = (
         "The browser misses the newest id", "laravel",
         "laptop remember; steal remember; thief login")
+    LATE_SESSION = (
+        "A visitor's session arrives last", "flask",
+        "send a laptop remember; send b laptop save")
     MISSED_EXTENSION = (
         "The browser misses an extension of its cookie", "laravel",
         "laptop login; wait 1260; send a laptop view; discard a; laptop view; wait 1260")

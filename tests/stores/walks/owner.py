@@ -14,7 +14,8 @@ LOGGED_OUT = "the owner is logged out, but not with the usual store"
 ENDED = None
 Reasons = set[Excuse | None]
 # How the entries of "What no store with one cookie can prevent" in the manual begin.
-LIMITS = [each.reason for each in (Excuse.MISSED_ID, Excuse.MISSED_EXTENSION, Excuse.OWN_DEVICE)]
+LIMITS = [each.reason for each in (Excuse.MISSED_ID, Excuse.LATE_SESSION, Excuse.MISSED_EXTENSION,
+                                   Excuse.OWN_DEVICE)]
 
 
 @dataclasses.dataclass
@@ -25,6 +26,7 @@ class Owner:
     after_pause: Reasons = dataclasses.field(default_factory=set)
     newest_id: int = -1  # when her id was last replaced
     cookie_id: int = -1  # when the id in her cookie was issued
+    login_arrived: int = -1  # when the browser last took the cookie of a login
     began_anew: int = -1  # when a form may last have begun a new session, with a superseded id
     was_remembered: bool = False
 
@@ -43,7 +45,7 @@ class Logouts:
         self.unexcused: list[Request] = []
         self.has_sessionless_form: dict[str, bool] = {}  # by browser
         is_quiet = True
-        for event in history:
+        for now, event in enumerate(history):
             if event.name == "send":
                 if is_quiet and event.request.page in (*LOGINS, "older"):
                     self.begin_login(event.request)
@@ -51,7 +53,7 @@ class Logouts:
             elif event.name == "finish":
                 self.finish(event.request)
             elif event.name in ("deliver", "discard"):
-                self.arrive(event.request, event.name == "deliver")
+                self.arrive(event.request, event.name == "deliver", now)
             elif event.name == "quiet":
                 is_quiet = True
                 self.excuse([each for each in self.owners.values()
@@ -142,7 +144,7 @@ class Logouts:
         if request.page == "remember" and not (request.sets or request.remember_cookie):
             owner.after_pause.add(Excuse.IGNORED_FORM)
 
-    def arrive(self, request: Request, is_delivered: bool) -> None:
+    def arrive(self, request: Request, is_delivered: bool, now: int) -> None:
         owner = self.owner_of(request)
         if not is_delivered or request.browser == "thief":
             if request.sets or request.browser == "thief":
@@ -150,6 +152,11 @@ class Logouts:
             return
         if request.sets_session or request.renews or request.duplicate_of:
             owner.cookie_id = request.finished
+        if request.is_logged_in and request.sets_session:
+            owner.login_arrived = now
+        elif (request.sets and not request.is_logged_in and owner.login_arrived > request.sent
+              and (request.may_start_session or not request.has_replaced_id)):
+            self.excuse([owner], Excuse.LATE_SESSION)
 
 
 def compare(history: History, joins_duplicates: bool, play_usual: Callable[[], History],
