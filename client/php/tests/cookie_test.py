@@ -188,9 +188,8 @@ class Cookies(Pages):
                 self.page(self.LOGIN, browser)
             self.assertEqual((tab.got_cookie, self.session(browser)["user"]), (False, "ana"), code)
 
-    def test_login_that_is_sent_twice_is_one_device_only_with_a_secret(self) -> None:
-        for options, renew, count in (("secret: 'x'", RENEW, 1), ("secret: 'x'", "", 1),
-                                      ("", RENEW, 2)):
+    def test_login_that_is_sent_twice_is_one_device_with_either_secret(self) -> None:
+        for options, renew in (("secret: 'x'", RENEW), ("secret: 'x'", ""), ("", RENEW)):
             self.setUp()
             self.page("start(); $_SESSION['cart'] = 3;")
             for browser in (self.browser.copy(), self.browser):
@@ -198,7 +197,7 @@ class Cookies(Pages):
                     return session_id();""", browser)
                 self.assertEqual(self.session(browser)["user"], "ana")
                 self.assertEqual(browser.cookie.endswith(shown), bool(renew))
-            self.assertEqual(self.stats()["live"], count)
+            self.assertEqual(self.stats()["live"], 1)
 
     def test_password_never_joins_a_second_factor_on_the_same_path(self) -> None:
         self.page(self.LOGIN)

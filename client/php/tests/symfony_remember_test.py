@@ -276,12 +276,12 @@ class FrameworkDecides(SymfonyCase):
         self.assertEqual([restarted(each).get(path)["user"] for each in (stolen, browser)
                           for path in ("/me", "/staff/me")], [None, None, "ana", "root"])
 
-    def test_ending_other_devices_can_be_sent_twice(self) -> None:
+    def test_copy_that_repeats_the_end_of_other_devices_stays_out(self) -> None:
         first = self.remembered()
         browsers = [first, first.copy()]
         for browser in browsers:
             browser.get("/end-others")
-        self.assertEqual([restarted(each).user for each in browsers], ["ana"] * 2)
+        self.assertEqual([restarted(each).user for each in browsers], ["ana", None])
 
     def test_ending_other_devices_ends_a_cookie_that_the_browser_has_lost(self) -> None:
         browser = self.remembered()

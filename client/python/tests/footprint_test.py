@@ -192,4 +192,4 @@ class AsgiFootprintTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
             self.jar["session"] = ""
             await self.visit(lambda session: session.update(cart=3))
             await self.visit(lambda session: session.login("bob"))
-        self.assertEqual(sent, ["ANON", "GET", "ROTATE", *LOGIN_MARKER])
+        self.assertEqual(sent, ["ANON", "GET", "SECRET", "ROTATE", "GET", *LOGIN_MARKER])

@@ -193,9 +193,8 @@ class FlaskTest(ClockCase, FlaskCase):
             self.assertEqual((self.visit(who), self.acting_as("ana")), ("ana", [None]))
             if is_revoked:
                 self.room.send("SESSION.BLOCK", self.room.namespace, "sam")
-                self.assertRaises(Blocked, self.visit, self.views["stop_impersonating"])
-            else:
-                self.visit(self.views["stop_impersonating"])
+            self.visit(self.views["stop_impersonating"])
+            self.assertEqual(self.status, 403 if is_revoked else 200)
             self.assertEqual((self.visit(who), self.acting_as("ana")),
                              (None if is_revoked else "sam", []))
 

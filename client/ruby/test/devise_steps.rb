@@ -24,6 +24,7 @@ module DeviseSteps
   def setup
     @user, @admin = [User, Admin].map { |model| model.create!(email: "#{name}@example.org", password: "for tests") }
     @client = Cloakroom::Session::Client.new(Redis.new(path: Server::PATH), "site")
+    @client.call("SESSION.POLICY", "site", "SET", "idle", 1800)
     @laptop = device.log_in(@user)
   end
 

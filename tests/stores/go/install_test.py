@@ -122,7 +122,8 @@ class Install(PageCase):
         os.environ.update({f"NODE{number}": addresses[number] for number in (1, 2, 3)})
         client, = blocks(section("go.md", "A cluster"))
         client = re.sub(r'"10\.0\.0\.(\d):7379"', r'os.Getenv("NODE\1")', client)
-        self.follow(re.sub(r"client := .*\n", client, section("go.md")))
+        page = section("go.md").replace('\t"net/http"\n', '\t"net/http"\n\t"os"\n', 1)
+        self.follow(re.sub(r"client := .*\n", client, page))
         with mock.patch.object(self, "check_lifetimes"):  # it looks at a single server
             self.check_with_curl()
         self.assertEqual(shards.call("SESSION.REVOKE", "shop", "ana", "ALL"), 1)

@@ -73,6 +73,7 @@ $userPages = [
     'renew' => static fn () => session()->regenerate(true),
     'password' => static fn () => [
         Auth::logoutOtherDevices($credentials['password']),
+        $isOurs && session()->reauth(),
         $isOurs && session()->endOtherDevices(),
     ],
     'factor' => static fn () => [

@@ -75,7 +75,11 @@ final class AccountPages implements EventSubscriberInterface
                 $this->store ? $this->store->reauth() : $session->migrate(true),
                 $session->set('factor', true),
             ],
-            'password' => [$this->users->change($token->getUser(), $password), $this->store?->endOtherDevices()],
+            'password' => [
+                $this->users->change($token->getUser(), $password),
+                $this->store?->reauth(),
+                $this->store?->endOtherDevices(),
+            ],
             'reset', 'relogin' => $this->firewall
                 ->authenticateUser($this->users->loadUserByIdentifier($name), $this->form, $request),
             'end-others' => $this->store?->endOtherDevices(),
