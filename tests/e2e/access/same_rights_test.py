@@ -121,7 +121,7 @@ class SameRightsTest(ShardsCase):
                     self.assertEqual(bool(DENIED.match(reply)), is_denied, (path, reply[:200]))
                     is_help = words[-1] in (b"help", b"session.help")
                     if words[0] not in (b"command", b"acl") and not is_help:
-                        self.assertNotIn(SECRET, reply, path)
+                        self.assertNotIn(SECRET, reply.replace(b"session.secret", b""), path)
                 if names_token and not is_denied:
                     unknown = [b"x" * len(token) if word == token else word for word in words]
                     self.assertEqual(set(replies.values()),

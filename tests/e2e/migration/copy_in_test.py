@@ -197,8 +197,8 @@ class FromClusterTest(ShardsCase):
         client = self.connect(other)
         self.assertEqual(self.differences(client, source.everything() | own), {})
         self.assertIn(f"all {len(source.everything())} keys", copy.text())
-        self.assertEqual(everything(client, LEDGER_DB), {})
         self.assertIsNotNone(client.call("SESSION.GET", token))
+        self.assertEqual(everything(client, LEDGER_DB), {})
 
     @slow
     def test_copy_in_follows_a_redis_cluster_through_migrations_and_failures(self):

@@ -177,7 +177,7 @@ class Cases:
                               (revoked, b"revoked"), (stolen, b"reuse"), (idle, b"idle"),
                               (absolute, b"absolute")):
             record = named(self.call("WHY", token, "NS", "why"))
-            self.assertEqual(list(record), b"ns user handle reason by created seen ended meta"
+            self.assertEqual(list(record), b"ns user handle reason by created seen ended meta name"
                              .split())
             self.assertEqual((record[b"reason"], record[b"by"], record[b"meta"]),
                              (reason, b"default" if token == revoked else b"", [b"ip", b"::1"]))
