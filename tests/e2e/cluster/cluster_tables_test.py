@@ -221,6 +221,11 @@ class ThreeShardsTest(ThreeShardsCase, TablesCase):
         client = self.client
         here, there = self.ids_at(self.nodes[0])[0], self.ids_at(self.nodes[2])[-1]
         full = self.nodes[2]
+        # The margins are shares of the limit, and must exceed what background work allocates.
+        ballast = [f"{{{there}}}ballast{i}" for i in range(200)]
+        self.addCleanup(client.call, "DEL", *ballast)
+        for key in ballast:
+            full.call("SET", key, b"x" * 100_000)
         counted = int(full.info("used_memory")) - int(full.info("mem_not_counted_for_evict"))
         full.call("CONFIG", "SET", "maxmemory", counted - counted // 32)
         client.call("FRIEND.ADD", "just-full", here, there)
