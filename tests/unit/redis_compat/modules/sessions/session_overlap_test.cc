@@ -120,7 +120,8 @@ TEST_F(SessionOverlapTest, UpdateOfMoreNamesThanAreRecordedStillStays) {
 }
 
 TEST_F(SessionOverlapTest, RecordOfUpdatesIsNotShown) {
-  EXPECT_EQ(BulksIn(h.Run("SESSION.LIST", "shop", "ana")).back(), "current");
+  EXPECT_NE(h.Run("SESSION.LIST", "shop", "ana").find(Bulk("meta") + "*0\r\n" + Bulk("current")),
+            std::string::npos);
   EXPECT_NE(h.Run("SESSION.GET", id).find(Bulk("meta") + "*0\r\n"), std::string::npos);
 }
 

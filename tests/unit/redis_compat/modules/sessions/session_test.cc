@@ -205,7 +205,7 @@ TEST_F(SessionModuleTest, ScanWalksAnApplicationOnly) {
   EXPECT_EQ(users, 201U);
   h.UseProtocol(3);
   const std::string reply = h.Run("SESSION.SCAN", "blog", "COUNT", "10000");
-  EXPECT_NE(reply.find("%9\r\n" + Bulk("user") + Bulk("ana") + Bulk("handle")), std::string::npos);
+  EXPECT_NE(reply.find("%10\r\n" + Bulk("user") + Bulk("ana") + Bulk("handle")), std::string::npos);
 }
 
 // The users share a slot, so its leaves split and merge. One of them has many sessions, and another
