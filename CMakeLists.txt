@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 file(STRINGS store/base/version.h version REGEX kCloakroomVersion)
 string(REGEX REPLACE ".*\"(.*)\".*" "\\1" version "${version}")
 project(cloakroom VERSION ${version} LANGUAGES C CXX)
@@ -18,14 +18,21 @@ if(NOT CLOAKROOM_SERVER)
   return()
 endif()
 
-set(CMAKE_CXX_STANDARD 20)
+# The container image and the tests of arm64 are built with Debian's own compilers.
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16
+   AND NOT DEFINED ENV{CLOAKROOM_OLDER_GCC})
+  message(FATAL_ERROR "${CMAKE_CXX_COMPILER} is g++ ${CMAKE_CXX_COMPILER_VERSION}, must be 16 or "
+                      "later. Name another in CXX, or set CLOAKROOM_OLDER_GCC=1 to try this one.")
+endif()
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and scanned files cannot share a unit
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
 option(CLOAKROOM_DEVELOP "Optimize less to compile sooner" OFF)
-option(CLOAKROOM_STATIC "Link all libraries statically but glibc, libstdc++ and OpenSSL" OFF)
+option(CLOAKROOM_STATIC "Link all libraries statically but glibc and OpenSSL" OFF)
 option(CLOAKROOM_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 option(CLOAKROOM_PLANTED "Build the server so that tests can plant bugs in it, and those tests" OFF)
 set(CLOAKROOM_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them")
@@ -39,8 +46,8 @@ add_compile_options(-fsigned-char -ffp-contract=off)
 # Warnings are errors only in the build that CI compiles. Other compilers and options may warn of
 # more, which must not keep anybody from building.
 if(CLOAKROOM_PLANTED AND CMAKE_CXX_COMPILER_ID STREQUAL GNU
-   AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-  add_compile_options(-Werror)
+   AND CMAKE_CXX_COMPILER_VERSION MATCHES "^16\\.")
+  add_compile_options(-Werror -Wno-cpp)  # Debian's Abseil includes <ciso646>, which warns
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   # g++ would clear and copy structs of a few hundred bytes with `rep`, which is slow to start.

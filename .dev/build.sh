@@ -6,38 +6,35 @@ edited_files_max=8
 # Ends with what a build needs: cannot_build REASON.
 cannot_build() {
   printf '%s\n' "" "Cannot build: $1." \
-    "Cloakroom needs Linux, g++ 12 or later, cmake 3.25 or later, ninja and pkg-config, and these" \
+    "Cloakroom needs Linux, g++ 16 or later, cmake 4.4 or later, ninja and pkg-config, and these" \
     "libraries with their headers (by their names in Debian; fmt must be version 9 or later):"
   printf '  %s\n' "${libraries[@]}" "for the tests: ${check_packages[*]}"
   echo "Or use the container image, which needs only Docker or Podman: ./dev image"
   exit 1
 } >&2
 
-# Ends on a release of Ubuntu or Debian, or a system based on one, whose packages are too old. A newer
-# compiler and CMake would not be enough: the server needs fmt 9, and the tests Python 3.11.
+# Ends on a release of Ubuntu or Debian, or a system based on one, whose packages are too old. The
+# server needs fmt 9, and the tests Debian's libraries for Python 3.11.
 refuse_old_system() {
   local releases
   releases="$(os_release ID)-$(os_release VERSION_ID) $(os_release UBUNTU_CODENAME)"
   [[ $releases =~ ubuntu-(1.|2[0-2])\.|debian-1[01]\ |bionic|focal|jammy ]] || return 0
   cat >&2 <<END
-Cannot build on $(os_release PRETTY_NAME): its g++, CMake and libraries are too old. Cloakroom needs
-g++ 12, CMake 3.25 and fmt 9, or later ones. Nothing has been installed. You can:
+Cannot build on $(os_release PRETTY_NAME): its libraries are too old. Cloakroom needs fmt 9 or
+later. Nothing has been installed. You can:
   - upgrade to Ubuntu 24.04 or Debian 12, or later;
-  - run ./dev in a container: docker run --rm -it --network host -v "\$PWD:/src" -w /src debian:12
   - build the container image, which needs only Docker or Podman: ./dev image
   - run ./dev package on Debian 12. Its archive runs on Ubuntu 22.04 too.
 END
   exit 1
 }
 
-# Installs the compiler and the libraries if apt can. Otherwise CMake tells whether they are there.
+# Installs the build tools and the libraries if apt can. Otherwise CMake tells whether they are there.
 need_toolchain() {
-  local tool
   [[ $OSTYPE == linux* ]] || cannot_build "this is not Linux"
   ! has_apt || need "${server_packages[@]}" || echo "trying with what is installed" >&2
-  for tool in cmake ninja; do
-    command -v $tool >/dev/null || cannot_build "$tool is missing"
-  done
+  need_cmake || cannot_build "cmake 4.4 is missing"
+  command -v ninja >/dev/null || cannot_build "ninja is missing"
   use_ccache
 }
 
@@ -131,7 +128,7 @@ build_release() {
     mkdir -p "$old"
     git archive "$1" | tar -x -C "$old"
     # ccache does not cache a precompiled header that has timestamps.
-    cmake -S "$old" -B "$old/build" -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_CXX_COMPILER=clang++ \
+    cmake -S "$old" -B "$old/build" -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_CXX_COMPILER=clang++-22 \
       -DCMAKE_CXX_FLAGS='-w -DNDEBUG -Xclang -fno-pch-timestamp' \
       -DCLOAKROOM_{TESTS,BENCH,INSTALL}=OFF >/dev/null
   fi

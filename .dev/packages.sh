@@ -5,7 +5,7 @@ libraries=(libuv1-dev libhiredis-dev libjemalloc-dev libfmt-dev libcli11-dev
   libboost-dev libboost-context-dev libexpected-dev libabsl-dev libxxhash-dev libssl-dev libzstd-dev
   liblua5.1-0-dev lua-cjson-dev lua-bitop-dev nlohmann-json3-dev liblzf-dev libutf8proc-dev
   libcsv-dev libedit-dev)
-server_packages=(g++ cmake ninja-build pkg-config mold ccache "${libraries[@]}")
+server_packages=(g++ ninja-build pkg-config mold ccache "${libraries[@]}")
 # What compiling the tests and the benchmarks needs besides.
 check_packages=(libgtest-dev libgmock-dev libbenchmark-dev)
 test_packages=(redis-server redis-tools python3 curl git iproute2 openssl sqlite3 restic haproxy
@@ -72,12 +72,18 @@ need() {
   done
 }
 
-# What sanitizers and fuzz targets are built with. The runtime's package has clang's version.
+# CMake 4.4, from wherever it has come. Debian's is too old, and its makers publish it for pip.
+need_cmake() {
+  PATH=$PWD/build/cmake/bin:$PATH
+  cmake -P /dev/stdin <<<'cmake_minimum_required(VERSION 4.4)' >/dev/null 2>&1 && return
+  say "Installing CMake 4.4 in build/cmake"
+  need python3-venv && python3 -m venv --clear build/cmake &&
+    build/cmake/bin/pip install --quiet --disable-pip-version-check 'cmake==4.4.*' >&2 && hash -r
+}
+
+# What sanitizers and fuzz targets are built with.
 need_clang() {
-  need clang
-  local version
-  version=$(clang -dumpversion)
-  need "libclang-rt-${version%%.*}-dev"
+  need clang-22 libclang-rt-22-dev
 }
 
 # What the session stores in Python need.
@@ -186,10 +192,9 @@ peer_folders() {
   fi
 }
 
-# From version 22 on, clang-tidy skips the system's headers, which take half of its time.
 need_linters() {
   need "${lint_packages[@]}"
-  need clang-tidy-22 || need clang-tidy
+  need clang-tidy-22
   need_modules client/node
   need_java
   need_staticcheck

@@ -1,5 +1,5 @@
 # Replaces the shared libraries that were found with their static forms, so that the programs need
-# only glibc, libstdc++ and OpenSSL. OpenSSL stays shared, to get the system's updates and settings.
+# only glibc and OpenSSL. OpenSSL stays shared, to get the system's updates and settings.
 # So does a library of which the distribution has no static form.
 
 # Replaces the paths in the named list.
@@ -37,6 +37,9 @@ foreach(name tinfo bsd md)  # what libedit uses
 endforeach()
 cloakroom_prefer_static(EDIT)
 cloakroom_prefer_static(CSV)
+
+# The compiler's runtime is newer than that of most systems.
+add_link_options(-static-libstdc++ -static-libgcc)
 
 # Link-time optimization hides calls of malloc from the linker, which might then leave jemalloc out.
 target_link_options(cloakroom_malloc INTERFACE LINKER:--undefined=malloc)

@@ -271,14 +271,13 @@ run_tsan() {
 # Runs the cluster simulation with these options of GoogleTest. Prints the lines that it has not
 # reached, then the line coverage of each folder that the preset names.
 run_coverage() {
-  local out=build/coverage status=0 version folders
+  local out=build/coverage status=0 folders
   build coverage cluster_sim_test
-  version=$(clang -dumpversion)
-  need gcovr "llvm-${version%%.*}"
+  need gcovr llvm-22
   folders=$(sed -n 's/^CLOAKROOM_COVERAGE:STRING=//p' $out/CMakeCache.txt)
   find $out -name '*.gcda' -delete
   $out/cluster_sim_test "$@" || status=$?
-  gcovr $out --gcov-executable "llvm-cov-${version%%.*} gcov" --filter "$folders" \
+  gcovr $out --gcov-executable "llvm-cov-22 gcov" --filter "$folders" \
     --txt $out/report.txt --csv $out/report.csv
   cat $out/report.txt
   awk -F, -v folders="^($folders)" '

@@ -5,6 +5,8 @@
 ARG BASE=docker.io/library/debian:trixie-slim
 FROM $BASE AS build
 WORKDIR /src
+# The image keeps to a stable Debian, whose glibc and OpenSSL get security updates, and to its g++.
+ENV CLOAKROOM_OLDER_GCC=1
 COPY dev ./
 COPY .dev .dev
 RUN ./dev deps build && apt-get install -y -qq --no-install-recommends ca-certificates \

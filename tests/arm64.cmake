@@ -1,5 +1,6 @@
 # The toolchain of `./dev arm64-test`: Debian's cross compiler, the libraries that ./dev has unpacked,
 # and qemu-user to run the programs.
+set(ENV{CLOAKROOM_OLDER_GCC} 1)
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
 set(CMAKE_C_COMPILER aarch64-linux-gnu-gcc)

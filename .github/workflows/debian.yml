@@ -35,11 +35,23 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 20
-      - uses: mamba-org/setup-micromamba@v3  # for the current Redis and Valkey, Go, staticcheck and actionlint
+          node-version: 26
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-python@v6  # reads .python-version
+      - uses: mamba-org/setup-micromamba@v3  # for GCC, the current Redis and Valkey, Go, staticcheck and actionlint
         with:
           init-shell: none
           generate-run-shell: false
+      - name: Install GCC 16
+        run: |
+          micromamba create -qy -p /opt/gcc --override-channels -c conda-forge gxx=16
+          for tool in cc c++; do  # they are to use Debian's libraries
+            printf '#!/bin/sh\nexec /opt/gcc/bin/%s --sysroot=/ "$@"\n' $tool >/usr/local/bin/$tool
+            chmod +x /usr/local/bin/$tool
+          done
       - uses: actions/cache/restore@v6
         id: restored
         with:

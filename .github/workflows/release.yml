@@ -30,7 +30,22 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 20
+          node-version: 26
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+          generate-run-shell: false
+      - name: Install GCC 16
+        run: |
+          micromamba create -qy -p /opt/gcc --override-channels -c conda-forge gxx=16
+          for tool in cc c++; do  # they are to use Debian's libraries
+            printf '#!/bin/sh\nexec /opt/gcc/bin/%s --sysroot=/ "$@"\n' $tool >/usr/local/bin/$tool
+            chmod +x /usr/local/bin/$tool
+          done
       - run: ./dev package
       - run: ./dev package-test
       - uses: actions/upload-artifact@v7

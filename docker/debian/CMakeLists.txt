@@ -3,8 +3,8 @@ include(GNUInstallDirs)
 foreach(program cloakroom-server cloakroom-cli)
   install(TARGETS ${program} COMPONENT server)
   set(manual ${CMAKE_CURRENT_BINARY_DIR}/${program}.1.gz)
-  file(ARCHIVE_CREATE OUTPUT ${manual} PATHS ${CMAKE_CURRENT_SOURCE_DIR}/${program}.1
-       FORMAT raw COMPRESSION GZip COMPRESSION_LEVEL 9)
+  execute_process(COMMAND gzip -9n INPUT_FILE ${CMAKE_CURRENT_SOURCE_DIR}/${program}.1
+                  OUTPUT_FILE ${manual} COMMAND_ERROR_IS_FATAL ANY)
   install(FILES ${manual} DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT server)
 endforeach()
 # The pages keep their folders, so that the links between them work.

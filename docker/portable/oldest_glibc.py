@@ -6,11 +6,9 @@ import re
 import subprocess
 import sys
 
-SYSTEM_LIBRARY = re.compile(
-    r"lib(c|m|stdc\+\+)\.so\.6|libgcc_s\.so\.1|lib(ssl|crypto)\.so\.3|ld-.*")
+SYSTEM_LIBRARY = re.compile(r"lib[cm]\.so\.6|lib(ssl|crypto)\.so\.3|ld-.*")
 # The newest symbol versions of RHEL 9.0. Ubuntu 22.04 has them too.
-BASELINE = {"GLIBC": "2.34", "GLIBCXX": "3.4.29", "CXXABI": "1.3.13", "GCC": "7.0.0",
-            "OPENSSL": "3.0.0"}
+BASELINE = {"GLIBC": "2.34", "OPENSSL": "3.0.0"}
 
 
 def numbers(version: str) -> list[int]:

@@ -32,7 +32,7 @@ cat >"$files/README.md" <<END
 # Cloakroom $version
 
 $summary.
-They need Linux on $machine with glibc $glibc or later, libstdc++ and OpenSSL 3.
+They need Linux on $machine with glibc $glibc or later, and OpenSSL 3.
 
     cloakroom-server       # serves on 127.0.0.1:6379, with its data in this directory
     cloakroom-cli PING

@@ -53,8 +53,7 @@ void LineWriter::Flush(std::chrono::milliseconds limit) {
 void LineWriter::Run() {
   for (;;) {
     std::unique_lock lock(mutex_);
-    // A wait without a timeout would need the libstdc++ of GCC 12, which RHEL 9 lacks.
-    while (queued_.empty()) changed_.wait_for(lock, std::chrono::hours{1});
+    changed_.wait(lock, [this] { return !queued_.empty(); });
     writing_.swap(queued_);
     lock.unlock();
     write_(writing_);

@@ -69,8 +69,8 @@ class Archive(PackageCase):
     @unittest.skipUnless(IS_DEBIAN_12, "needs packages that were built on Debian 12")
     def test_binaries_need_only_symbol_versions_available_on_rhel_9(self):
         symbols = self.execute("objdump", "-T", *self.folder.glob("bin/*"))
-        for library, newest in (("GLIBC", [2, 34]), ("GLIBCXX", [3, 4, 29]),
-                                ("CXXABI", [1, 3, 13]), ("OPENSSL", [3, 0, 0])):
+        self.assertNotRegex(symbols, "GLIBCXX_|CXXABI_")
+        for library, newest in (("GLIBC", [2, 34]), ("OPENSSL", [3, 0, 0])):
             used = re.findall(rf"\b{library}_([\d.]+)\)? +(\S+)", symbols)
             self.assertTrue(used, library)
             self.assertEqual([symbol for version, symbol in used

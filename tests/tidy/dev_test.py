@@ -61,7 +61,7 @@ cp told.log "$2/Testing/Temporary/LastTest.log"
 echo "50% tests passed, ${{FAILURES:-0}} tests failed out of 2"
 exit ${{FAILURES:-0}}"""
 STUBS = {"dpkg-query": "exit 1", "sudo": '"$@"', "ctest": CTEST, "nproc": "echo 2",
-         "cmake": 'echo "cmake $* ${CMAKE_CXX_COMPILER_LAUNCHER:-}" >&2', "clang": "echo 14.0.6",
+         "cmake": 'echo "cmake $* ${CMAKE_CXX_COMPILER_LAUNCHER:-}" >&2',
          "ccache": "echo cache", "tests/tidy/tidy.py": "", "tests/tidy/lint.py": "",
          "env": '[ "$2" != apt-get ] || echo "$@" >>apt.log',
          "npm": 'mkdir node_modules; echo "npm $1 $2 in ${PWD##*/}" >&2',
@@ -145,10 +145,13 @@ class DevTest(unittest.TestCase):
             self.assertRegex(tests, rf'add_test\(\W*{name}\b.* "-v"\)')
 
     def test_the_sanitizer_s_runtime_is_of_the_version_of_clang(self):
-        for version, number in (("14.0.6", 14), ("19.1.7", 19)):
-            packages = Run("build", "fuzz", clang=f"echo {version}").packages
-            self.assertEqual([word for word in packages if "clang-rt" in word],
-                             [f"libclang-rt-{number}-dev"])
+        self.assertEqual([word for word in Run("build", "fuzz").packages if "clang" in word],
+                         ["clang-22", "libclang-rt-22-dev"])
+
+    def test_only_an_old_cmake_is_replaced(self):
+        pip = {"python3": "mkdir -p $4/bin; cp /bin/echo $4/bin/pip"}
+        self.assertIn("cmake==4.4.*", Run("deps", "build", cmake="exit 1", **pip).output)
+        self.assertNotIn("cmake==", Run("deps", "build", **pip).output)
 
     def test_all_runs_what_the_quick_tests_leave_out(self):
         self.assertEqual(self.all.status, 0, self.all.output)

@@ -10,7 +10,6 @@ import json
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 
@@ -18,7 +17,7 @@ import rules
 import tidy
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy"
+CLANG_TIDY = "clang-tidy-22"
 Command = list[str]
 # The linters and type checkers of the packages, which run in their folders.
 PACKAGES = {
@@ -119,7 +118,7 @@ def cpp_commands(paths: list[str], build: pathlib.Path, alone: bool,
         commands.append([
             CLANG_TIDY, "--quiet", "--config-file=.clang-tidy",
             rf"--header-filter=^\./((store|redis_compat|client)/|({checked})$)", str(file), "--",
-            "-std=c++20", "-I.", "-I./client/cpp/include", "-DNDEBUG",
+            "-std=c++23", "-I.", "-I./client/cpp/include", "-DNDEBUG",
             '-DCLOAKROOM_SOURCE_DIR="."',
             *(["-DCLOAKROOM_INJECT_BUGS"] if not rules.in_product(unit[0]) else []),
             *" ".join(flags).split()])

@@ -203,8 +203,7 @@ class LiveCopy {
   /// deleted at once, which needs no DUMP.
   [[nodiscard]] Result<void> TakeLargeKeys(uint32_t db, std::vector<std::string>& keys) {
     const auto is_small = [&](const std::string& key) { return !pacer_.IsLarge(db, key); };
-    // clang 14 cannot compile the subrange that ranges::partition returns.
-    const std::span large(std::partition(keys.begin(), keys.end(), is_small), keys.end());
+    const std::span large(std::ranges::partition(keys, is_small));
     std::vector<std::string> gone;
     const auto visit = [&](size_t i, const SourceReader::Value& value) -> Result<void> {
       const std::string& key = large[i];

@@ -13,7 +13,7 @@ from certificates import TlsCase
 
 PROGRAM = pathlib.Path(__file__).with_name("login.cc")
 IN_CMAKE = """
-    cmake_minimum_required(VERSION 3.25)
+    cmake_minimum_required(VERSION 4.4)
     project(shop LANGUAGES CXX)
     {find}
     add_executable(login {program})
