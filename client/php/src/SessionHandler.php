@@ -70,6 +70,8 @@ final class SessionHandler extends HandlerBase implements
     public ?RequestStart $requestStart = null;
     /** @internal Tells whether the request's route is passive. Symfony\SecurityListener sets it. */
     public ?\Closure $hasPassiveRoute = null;
+    /** @internal Returns the `agent` and `ip` of Symfony's request, if any. Symfony\SecurityListener sets it. */
+    public ?\Closure $findDevice = null;
     /** @internal */
     public readonly Site $site;
 
@@ -124,8 +126,11 @@ final class SessionHandler extends HandlerBase implements
         parent::__construct();
         $this->processStart = RequestStart::ofProcess();
         $connection = Connection::to($redis);
-        $device = static fn (): array => ($meta ? $meta() : [])
-            + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''];
+        $findDevice = &$this->findDevice;
+        $device = static function () use ($meta, &$findDevice): array {
+            return ($meta ? $meta() : []) + ($findDevice ? $findDevice() : [])
+                + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''];
+        };
         $this->site = new Site(
             $connection,
             $namespace,

@@ -187,6 +187,15 @@ class SymfonyWorker(Symfony):
     worker = True
 
 
+class Proxy(SymfonyCase):
+    def test_address_is_the_one_that_a_trusted_proxy_reports(self) -> None:
+        browser = Browser(self.app)
+        browser.own_headers["X-Forwarded-For"] = "198.51.100.9, 192.0.2.7"
+        browser.get("/login", user="ana")
+        device, = self.place.call("SESSION.LIST", NAMESPACE, "ana")[1]
+        self.assertEqual(named(named(device)["meta"])["ip"], b"192.0.2.7")
+
+
 class Deployment(SymfonyCase):
     def fields(self, browser: Browser) -> dict[bytes, bytes]:
         pairs = named(self.place.call("SESSION.GET", browser.cookie[4:]))["fields"]

@@ -75,6 +75,7 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
         }
         $container->extension('framework', [
             'secret' => getenv('KERNEL_SECRET') ?: 'only for tests',
+            'trusted_proxies' => '127.0.0.1',
             'error_controller' => Pages::class . '::error',
             'session' => [
                 'handler_id' => $handler, 'storage_factory_id' => 'session.storage.factory.native',

@@ -66,6 +66,10 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
         $store->beforeDeviceCall = $this->storeLogin(...);
         $store->onEndCookieCopies = $this->endCookieCopies(...);
         $store->hasPassiveRoute = $this->hasPassiveRoute(...);
+        $store->findDevice = static function () use ($requests): array {
+            $request = $requests->getMainRequest();
+            return array_filter(['agent' => $request?->headers->get('User-Agent'), 'ip' => $request?->getClientIp()]);
+        };
         $store->site->secret = $store->site->secret ?: $secret;
         $store->site->previousSecrets = $previousSecrets;
         $store->site->route = static function () use ($requests): string {
