@@ -318,12 +318,12 @@ func (r *dropInRequest[K]) sendSave(ctx context.Context, save *pendingSave, opti
 	handle := asString(asList(reply)[1])
 	if save.base == nil {
 		r.remember(storedSession{
-			id:        save.id,
-			user:      save.user,
-			handle:    handle,
-			version:   createdVersion,
-			fields:    save.fields,
-			loginMeta: loginMeta{actingAs: save.actingAs},
+			id:       save.id,
+			user:     save.user,
+			handle:   handle,
+			version:  createdVersion,
+			fields:   save.fields,
+			actingAs: save.actingAs,
 		})
 		return nil
 	}

@@ -2,7 +2,7 @@
 // `go get` adds it to the application's go.mod, and in this repository go.work supplies it.
 module cloakroom.example/cloakroom.git/client/go/scsstore
 
-go 1.26.0
+go 1.27
 
 require (
 	github.com/alexedwards/scs/v2 v2.9.0
@@ -12,5 +12,5 @@ require (
 require (
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	go.uber.org/atomic v1.12.0 // indirect
-	golang.org/x/sys v0.50.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 )
