@@ -28,7 +28,7 @@ make_jar() {
 
 make_libraries() {
   maven -f "$app" -P "$boot" -Dmdep.outputFile="$out/$boot.classpath" \
-    org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath
+    org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath
 }
 
 classpath() {

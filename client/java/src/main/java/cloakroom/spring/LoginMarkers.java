@@ -32,7 +32,7 @@ record LoginMarkers(Commands commands) {
     try {
       commands.inNamespace("PUT", marker, "", "NX", "IDLE", BrowserSessions.LATE_FOR.toSeconds());
       commands.onToken("DESTROY", marker);
-    } catch (DataAccessException ignored) {
+    } catch (DataAccessException _) {
       // The login has succeeded. Without a marker, the rule merely has no exception.
     }
   }

@@ -369,7 +369,7 @@ final class Records {
   }
 
   Reply markOf(String user, String handle) {
-    return marks(List.of(List.of(user, handle))).get(0);
+    return marks(List.of(List.of(user, handle))).getFirst();
   }
 
   /** The user's sessions, most recently used first. */

@@ -283,7 +283,7 @@ final class RememberedDevices {
     try {
       records.save(own.id(), "IFHANDLE", own.handle(),
           Records.changing(Map.of(Stored.RELINKED, now)));
-    } catch (DataAccessException ignored) {
+    } catch (DataAccessException _) {
       // The response has the new cookie. Without the mark, only a lost response is not made up for.
     }
   }
