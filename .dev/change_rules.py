@@ -32,7 +32,7 @@ JAVA = "stores:java boot3 manual:java stores-upgrade old-programs:java"
 
 RULES = (
     Rule("it defines how everything is built and tested",
-         r"dev \.dev/.*\.(sh|awk|cmake) \.ci/.*\.awk CMakePresets\.json "
+         r"dev \.dev/.*\.(sh|awk|cmake) \.ci/.*\.awk \.python-version CMakePresets\.json "
          r"(bench/|client/|client/cpp/|tests/)?CMakeLists\.txt tests/scripts\.cmake", "all"),
     Rule("the rules for the source, and the tests of ./dev",
          r"\.dev/.*\.py \.ci/(run|expected_skips) \.github/.* \.(git|docker)ignore \.clang-format "

@@ -1,7 +1,7 @@
 """The result types of the typed calls, and their parsers for RESP2 and RESP3 replies."""
 
 from dataclasses import dataclass, field, fields
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any, Callable, Generic, Literal, NamedTuple, TypeVar, cast
 
 T = TypeVar("T")
@@ -135,7 +135,7 @@ def texts(reply: Any) -> dict[str, str]:
 
 
 def moment(unix_ms: int) -> datetime:
-    return datetime.fromtimestamp(unix_ms / 1000, timezone.utc)
+    return datetime.fromtimestamp(unix_ms / 1000, UTC)
 
 
 def page(reply: Any, read: Callable[[Any], T]) -> Page[T]:

@@ -2,7 +2,7 @@
 
 import functools
 from collections.abc import Callable, Mapping
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any, NoReturn
 
 import flask
@@ -205,7 +205,7 @@ class CloakroomInterface(SessionInterface):
     def get_expiration_time(self, app: Flask, session: SessionMixin) -> datetime | None:
         if not session.permanent and REMEMBER not in session:
             return None
-        return datetime.now(timezone.utc) + timedelta(seconds=lifetime(app, session))
+        return datetime.now(UTC) + timedelta(seconds=lifetime(app, session))
 
     def save_session(self, app: Flask, session: SessionMixin, response: Response) -> None:
         if not isinstance(session, CloakroomSession):

@@ -4,7 +4,7 @@ import asyncio
 import functools
 import itertools
 import os
-import select
+import pathlib
 import subprocess
 import sys
 import unittest
@@ -23,6 +23,7 @@ import time_machine
 from django_site import ANA, saved, stored
 from fastapi.testclient import TestClient
 from flask_site import User
+from on_disk import wait_for
 
 from cloakroom import Cloakroom, testing
 from cloakroom._replies import named
@@ -32,6 +33,14 @@ from cloakroom.flask import CloakroomInterface
 NOWHERE = f"redis://127.0.0.1:{servers.free_port()}"
 CLOCKS = [freezegun.freeze_time, functools.partial(freezegun.freeze_time, tz_offset=-4),
           time_machine.travel]
+
+
+def is_running(pid):
+    """Whether the process exists, and is no zombie. Not every Python has `os.pidfd_open`."""
+    try:
+        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
 
 
 def setUpModule():
@@ -201,10 +210,10 @@ class ServerTest(unittest.TestCase):
                    "print(server.client.info()['process_id']); input()")
         with subprocess.Popen([sys.executable, "-uBc", program], stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE) as worker:
-            server = os.pidfd_open(int(worker.stdout.readline()))
-            self.addCleanup(os.close, server)
+            server = int(worker.stdout.readline())
+            self.assertTrue(is_running(server))
             worker.kill()
-        self.assertTrue(select.select([server], [], [], 30)[0])
+        wait_for(lambda: not is_running(server))
 
     def test_server_start_failure_is_explained(self):
         self.assert_refuses("Install its wheel", CLOAKROOM_SERVER="", PATH="")
