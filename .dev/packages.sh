@@ -103,31 +103,41 @@ need_frameworks() {
   need "${framework_packages[@]}" "${pack_packages[@]}"
 }
 
-# Node.js and npm, from wherever they have come.
+# Node.js 26 or later with npm, from wherever it has come. Debian's is too old.
 need_node() {
-  command -v node >/dev/null || need nodejs
-  command -v npm >/dev/null || need npm
+  PATH=$PWD/build/nodejs/bin:$PATH
+  node -e 'process.exit(+(parseInt(process.versions.node) < 26))' 2>/dev/null ||
+    from_conda "$PWD/build/nodejs" 'nodejs>=26' ||
+    fail "this needs Node.js 26: install it, or micromamba"
 }
 
-# A JDK of version 17 or later and Maven, from wherever they have come.
+# A JDK of version 25 or later and Maven, from wherever they have come. Debian's JDK is too old.
 need_java() {
-  command -v javac >/dev/null || need default-jdk-headless
+  local jdk=$PWD/build/jdk
+  if ! javac --release 25 --version >/dev/null 2>&1; then
+    if [ ! -x "$jdk/bin/javac" ] && ! from_conda "$jdk" 'openjdk>=25'; then
+      echo "this needs JDK 25: install it, or micromamba" >&2
+      return 1
+    fi
+    export JAVA_HOME=$jdk/lib/jvm PATH=$jdk/lib/jvm/bin:$PATH
+  fi
   command -v mvn >/dev/null || need maven
 }
 
 # A Go that is new enough for client/go, from wherever it has come. Debian's is too old.
 need_go() {
   PATH=$PWD/build/go/bin:$PATH
-  go -C client/go list -m >/dev/null 2>&1 || from_conda "$PWD/build/go" 'go-nocgo>=1.26' ||
-    fail "this needs Go 1.26: install it, or micromamba"
+  go -C client/go list -m >/dev/null 2>&1 || from_conda "$PWD/build/go" 'go-nocgo>=1.27' ||
+    fail "this needs Go 1.27: install it, or micromamba"
 }
 
-# conda-forge has staticcheck ready, and compiling it takes a minute.
+# conda-forge's staticcheck is older than Go 1.27, so it is compiled, which takes a minute.
 need_staticcheck() {
+  local version=v0.8.2  # also called 2026.2.2
+  local home=$PWD/build/staticcheck-$version
   need_go
-  PATH=$PWD/build/staticcheck/bin:$PATH
-  [ -x build/staticcheck/bin/staticcheck ] || from_conda "$PWD/build/staticcheck" staticcheck=2026.1 ||
-    GOBIN=$PWD/build/staticcheck/bin go install honnef.co/go/tools/cmd/staticcheck@2026.1
+  PATH=$home:$PATH
+  [ -x "$home/staticcheck" ] || GOBIN=$home go install honnef.co/go/tools/cmd/staticcheck@$version
 }
 
 # Helm and Kubernetes from conda-forge, and a container runtime from Debian, for tests/chart.
@@ -154,11 +164,17 @@ need_modules() {
   cp "$1"/{package-lock.json,node_modules/.installed}
 }
 
-# Makes a virtual environment, unless that has been done: need_requirements FOLDER FILE.
+# Makes a virtual environment with Python 3.15 or later, unless that has been done:
+# need_requirements FOLDER FILE. Debian's Python is too old.
 need_requirements() {
+  local python=python3
   cmp -s "$2" "$1/.installed" && return
-  need python3-venv
-  /usr/bin/python3 -m venv --clear "$1"
+  if ! python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null; then
+    python=$PWD/build/cpython/bin/python3
+    [ -x "$python" ] || from_conda "$PWD/build/cpython" 'python>=3.15' ||
+      fail "this needs Python 3.15 with venv: install it, or micromamba"
+  fi
+  "$python" -m venv --clear "$1"
   "$1/bin/pip" install --quiet --disable-pip-version-check --no-compile -r "$2" >&2
   cp "$2" "$1/.installed"
 }
