@@ -223,6 +223,7 @@ int RunCommand(int argc, char** argv) {
 
   try {
     app.parse(argc, argv);
+    ThrowIfDangerous(app);
     if (app.count("--url") > 0) ApplyUrl(app, url, endpoint, tls);
     tls.ThrowIfUnused();
   } catch (const CLI::ParseError& error) {

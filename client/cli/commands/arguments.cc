@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <string_view>
 
@@ -100,13 +101,37 @@ std::string PlainHelp(const CLI::App* app, const std::string& name, CLI::AppForm
                      footer.empty() ? "" : '\n' + footer + '\n');
 }
 
-/// Whether an option has taken --dry-run as its value, so that the command would really run.
-bool HasLostDryRun(const CLI::App& app) {
-  for (const CLI::Option* const option : app.get_options())
-    if (!option->get_positional() && std::ranges::count(option->results(), "--dry-run") > 0)
-      return app.get_option_no_throw("--dry-run") != nullptr;
-  return std::ranges::any_of(app.get_subcommands(),
-                             [](const CLI::App* command) { return HasLostDryRun(*command); });
+/// The option that `word` is if its value may hold a password, as --pass for "--pass=x". Or "".
+std::string_view SecretOptionIn(std::string_view word) {
+  for (const std::string_view name : {"--pass", "--url"})
+    if (word.substr(0, word.find('=')) == name) return name;
+  return word.starts_with("-a") ? "-a" : word.starts_with("-u") ? "-u" : "";
+}
+
+/// An option that seems to have taken the next option as its value.
+struct MissingValue {
+  std::string option;
+  std::string next;           // only its name
+  bool is_dangerous = false;  // whether running the command could do harm or show a password
+};
+
+std::vector<MissingValue> FindMissingValues(const CLI::App& app) {
+  std::vector<MissingValue> found;
+  for (const CLI::Option* const option : app.get_options()) {
+    if (option->get_positional()) continue;
+    const std::string name = option->get_name(/*positional=*/false, /*all_options=*/true);
+    for (const std::string& value : option->results()) {
+      const std::string_view secret = option->check_lname("pass") ? "" : SecretOptionIn(value);
+      const std::string next = value.substr(0, value.find('='));
+      if (!secret.empty())
+        found.push_back({name, std::string(secret), secret.starts_with("--") && next != value});
+      else if (value.starts_with('-') && app.get_option_no_throw(next) != nullptr)
+        found.push_back({name, next, next == "--dry-run"});
+    }
+  }
+  for (const CLI::App* const command : app.get_subcommands())
+    std::ranges::move(FindMissingValues(*command), std::back_inserter(found));
+  return found;
 }
 
 }  // namespace
@@ -124,21 +149,29 @@ void RefuseOption(CLI::App& app, const std::string& name, const std::string& suc
 }
 
 void ReportMissingValues(const CLI::App& app) {
-  for (const CLI::Option* const option : app.get_options()) {
-    if (option->get_positional()) continue;
-    for (const std::string& value : option->results())
-      if (value.starts_with('-') && app.get_option_no_throw(value) != nullptr)
-        fmt::print(stderr,
-                   "cloakroom-cli: {} needs a value, but is followed by the option {}. Is a "
-                   "variable empty?\n",
-                   option->get_name(/*positional=*/false, /*all_options=*/true), value);
-  }
-  for (const CLI::App* const command : app.get_subcommands()) ReportMissingValues(*command);
+  for (const MissingValue& each : FindMissingValues(app))
+    fmt::print(stderr,
+               "cloakroom-cli: {} needs a value, but is followed by the option {}. Is a variable "
+               "empty?\n",
+               each.option, each.next);
+}
+
+void ThrowIfDangerous(const CLI::App& app) {
+  if (std::ranges::any_of(FindMissingValues(app), &MissingValue::is_dangerous))
+    throw CLI::ArgumentMismatch("An option has no value");
 }
 
 int ReportParseError(const CLI::App& app, const CLI::ParseError& error) {
-  if (app.exit(error) == 0) return 0;
-  ReportMissingValues(app);
+  if (error.get_exit_code() == 0) return app.exit(error);
+  // CLI11's message repeats the words that it refuses, which may have a password.
+  const auto is_secret = [](const std::string& word) { return !SecretOptionIn(word).empty(); };
+  if (!FindMissingValues(app).empty())
+    ReportMissingValues(app);
+  else if (app.get_prefix_command() ||
+           std::ranges::none_of(app.remaining(/*recurse=*/true), is_secret))
+    app.exit(error);
+  else
+    fmt::print(stderr, "cloakroom-cli: Put the options of the connection before the command\n");
   return 2;
 }
 
@@ -147,12 +180,11 @@ std::optional<int> ParseArguments(CLI::App& app, const std::vector<std::string>&
   try {
     // CLI11 expects the arguments in reverse order.
     app.parse(std::vector<std::string>(args.rbegin(), args.rend() - 1));
+    ThrowIfDangerous(app);
   } catch (const CLI::ParseError& error) {
     return ReportParseError(app, error);
   }
-  if (!HasLostDryRun(app)) return std::nullopt;
-  ReportMissingValues(app);
-  return 2;
+  return std::nullopt;
 }
 
 }  // namespace cloakroom

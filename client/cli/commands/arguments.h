@@ -18,6 +18,10 @@ void RefuseOption(CLI::App& app, const std::string& name, const std::string& suc
 /// empty shell variable. A value may begin with dashes, so call this only after a failure.
 void ReportMissingValues(const CLI::App& app);
 
+/// Throws a usage error if an option of the parsed `app` has taken --dry-run as its value, so that
+/// the command would really run, or an option with a password, which a later message could show.
+void ThrowIfDangerous(const CLI::App& app);
+
 /// Prints the help text or usage error that `error` stands for. Returns the exit code, 0 or 2.
 [[nodiscard]] int ReportParseError(const CLI::App& app, const CLI::ParseError& error);
 

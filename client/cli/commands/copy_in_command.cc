@@ -213,6 +213,7 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& a
     // CLI11 expects the arguments in reverse order.
     std::vector<std::string> rest(args.rbegin(), args.rend() - 1);
     app.parse(rest);
+    ThrowIfDangerous(app);
   } catch (const CLI::ExtrasError&) {  // CLI11's own message could reveal a password
     fmt::print(stderr,
                "cloakroom-cli: copy-in takes one address. See copy-in --help for options\n");

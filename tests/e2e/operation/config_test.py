@@ -147,6 +147,10 @@ class MissingValues(FileCase):
                            ("-n --raw PING", "option --raw"), ("-a --hunter2 PING", "PONG"),
                            ("cluster set --role --multi split", "option --multi"),
                            ("sessions revoke shop ana --reason --dry-run", "option --dry-run"),
+                           ("-n --pass=hunter2 PING", "option --pass"),
+                           ("-n -ahunter2 PING", "option -a"),
+                           ("--tls --cacert --url=redis://:hunter2@localhost PING", "option --url"),
+                           ("doctor --user -a hunter2", "before the command"),
                            ("-a --hunter2 GET", "wrong number")):
             ended = subprocess.run([*tool, *line.split()], capture_output=True, text=True,
                                    timeout=60, check=False)
