@@ -26,10 +26,9 @@ ReplicaRead ProbeReplicaRead(const CommandSpec& spec, Args args, const Shard& sh
   // If the login changed in this millisecond, use the primary. Only it can delay the reply until
   // the next login change would get a different MARK value.
   if (found.view.login_changed_at() >= shard.now()) return ReplicaRead::kToken;
-  const TimeMs deadline = found.view.deadline();
   const SessionPolicy& policy = sessions.PolicyOf(&sessions.NamespaceOf(found.view));
   const bool logs_use =
-      found.view.unread() || SlideIsDue(found.view, deadline, policy, shard.now());
+      found.view.unread() || SlideIsDue(found.view, found.view.seen, policy, shard.now());
   if (found.cut || (logs_use && !InjectBug(Bug::kReplicaSkipsSlide))) return ReplicaRead::kSlide;
   // A field name that is mistaken for an option does no harm: the read is merely forwarded.
   for (size_t i = 2; i + 1 < args.size(); ++i) {

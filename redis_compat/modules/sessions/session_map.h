@@ -91,7 +91,7 @@ struct TimeLeft {
   const SessionView& session = opened.found.view;
   const SessionPolicy& policy = space.PolicyOf(&space.NamespaceOf(session));
   return {opened.deadline - ctx.now,
-          std::max<TimeMs>(UntilSlide(session, opened.deadline, policy, ctx.now), 0)};
+          std::max<TimeMs>(UntilSlide(session, opened.seen, policy, ctx.now), 0)};
 }
 
 /// Writes the map entry "handle".

@@ -75,8 +75,7 @@ Result<IssuedSession> RotateInGrace(const SessionSpace& space, const PresentedTo
   const SessionPolicy& policy = space.PolicyOf(&space.NamespaceOf(view));
   const std::pair before(view.idle_ms, view.abs_ms);
   SetLifetimes(changes, policy, now, view);
-  if (before != std::pair(view.idle_ms, view.abs_ms) ||
-      SlideIsDue(view, opened.deadline, policy, now))
+  if (before != std::pair(view.idle_ms, view.abs_ms) || SlideIsDue(view, opened.seen, policy, now))
     opened.deadline = SlidDeadline(view, now);
   return SameAnswer(SuccessorToken(token.text, opened.found.nonce), opened);
 }

@@ -22,12 +22,12 @@ TimeMs SlidDeadline(const SessionView& session, TimeMs now) {
   return std::min(now + session.idle_ms, session.abs());
 }
 
-TimeMs UntilSlide(const SessionView& session, TimeMs deadline, const SessionPolicy& policy,
+TimeMs UntilSlide(const SessionView& session, TimeMs seen, const SessionPolicy& policy,
                   TimeMs now) {
   // A session extension is deferred by at most 5% of the idle timeout.
   constexpr TimeMs kQuantumPartOfIdle = 20;
   const TimeMs quantum = std::min(policy.quantum_ms, session.idle_ms / kQuantumPartOfIdle);
-  const TimeMs until = std::max(quantum, TimeMs{1}) - (SlidDeadline(session, now) - deadline);
+  const TimeMs until = std::max(quantum, TimeMs{1}) - (now - seen);
   // The first use after a session's first minute spares it from eviction, so it is always logged.
   return session.unused() ? std::min(until, session.first_minute_end() - now) : until;
 }
@@ -110,8 +110,11 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
   // it.
   batch.Require(AckLevel::kReplicas);
   // End the session now, not retroactively, because nodes free expired sessions at different times.
-  op.idle_ms = space.View(*found.entry).idle_ms;
-  op.abs_ms = now - op.abs_start;
+  // The timeout that ends it gives the history its reason.
+  const SessionView stored = space.View(*found.entry);
+  const bool was_idle = !stored.anonymous() && found.view.deadline() < found.view.abs();
+  op.idle_ms = was_idle ? now - op.seen : stored.idle_ms;
+  op.abs_ms = was_idle ? stored.abs_ms : now - op.abs_start;
   Add(batch, op);
   if (SessionDevice device = space.DeviceOf(found.view); device.remembered) {
     device.remembered->until = std::max<TimeMs>(now - op.created, 1);

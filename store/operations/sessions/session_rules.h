@@ -15,13 +15,14 @@ namespace cloakroom {
 /// The deadline of a session after a use at `now`.
 [[nodiscard]] TimeMs SlidDeadline(const SessionView& session, TimeMs now);
 
-/// A lower bound of the time until a use moves the deadline far enough to be recorded.
-[[nodiscard]] TimeMs UntilSlide(const SessionView& session, TimeMs deadline,
+/// The time until a use is recorded, if the last one was at `seen`. That holds also where the
+/// absolute timeout keeps the deadline from moving: lists, limits and presets go by the last use.
+[[nodiscard]] TimeMs UntilSlide(const SessionView& session, TimeMs seen,
                                 const SessionPolicy& policy, TimeMs now);
 /// Whether a use at `now` is recorded.
-[[nodiscard]] inline bool SlideIsDue(const SessionView& session, TimeMs deadline,
+[[nodiscard]] inline bool SlideIsDue(const SessionView& session, TimeMs seen,
                                      const SessionPolicy& policy, TimeMs now) {
-  return UntilSlide(session, deadline, policy, now) <= 0;
+  return UntilSlide(session, seen, policy, now) <= 0;
 }
 
 /// Records a use for eviction and IsArrivalFinal, only in the entry's local access clock.

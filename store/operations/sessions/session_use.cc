@@ -30,7 +30,7 @@ void RecordUse(const SessionSpace& space, OpenedSession& opened, TimeMs now, Wri
   if (opened.found.cut) [[unlikely]]
     AddCut(space, opened.found, now, batch);
   const SessionPolicy& policy = space.PolicyOf(&space.NamespaceOf(view));
-  if (!SlideIsDue(view, opened.deadline, policy, now) && !view.unread()) return;
+  if (!SlideIsDue(view, opened.seen, policy, now) && !view.unread()) return;
   Add(batch, SessionSlideOp{opened.found.key, now, view.idle_ms});
   opened.slid = true;
   opened.seen = now;

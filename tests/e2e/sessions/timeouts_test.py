@@ -42,6 +42,18 @@ class Enforce(InFolder):
         client.call("TEST.ADVANCE", 101_000)
         self.assertEqual([client.call("SESSION.GET", token) for token in logins], [None] * 3)
 
+    def test_new_preset_spares_the_active_user_and_names_the_others_timeout(self) -> None:
+        client = self.start("--test-mode", "yes")
+        active, idle = (client.call("SESSION.CREATE", "shop", user, "IDLE", WEEK, "ABS", WEEK)[1]
+                        for user in ("ana", "ben"))
+        for _ in range(10):
+            client.call("TEST.ADVANCE", 120_000)
+            client.call("SESSION.GET", active)
+        client.call("SESSION.POLICY", "shop", "SET", "idle", "15min", "preset", "enforce")
+        self.assertIsNotNone(client.call("SESSION.GET", active))
+        self.assertIsNone(client.call("SESSION.GET", idle))
+        self.assertEqual(as_map(client.call("SESSION.WHY", idle))[b"reason"], b"idle")
+
     def test_limits_follow_the_policy_and_spare_shorter_lifetimes(self) -> None:
         client = self.start()
         client.call("SESSION.POLICY", "shop", "SET", "preset", "enforce", "idle", 100)

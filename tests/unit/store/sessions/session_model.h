@@ -124,7 +124,12 @@ class SessionModel {
   }
   bool EndCut(Session& session) {
     if (!IsCutOff(session)) return false;
-    session.abs_ms = now - session.abs_start;
+    Session cut = session;
+    Cut(cut);
+    if (!session.user.empty() && cut.deadline() < cut.abs())
+      session.idle_ms = now - session.seen;
+    else
+      session.abs_ms = now - session.abs_start;
     return true;
   }
 
@@ -195,12 +200,11 @@ class SessionModel {
   }
 
   void Slide(Session& session) {
-    const TimeMs slid = std::min(now + session.idle_ms, session.abs());
     const TimeMs quantum = std::min(Policy(session.ns).quantum_ms, session.idle_ms / 20);
     const TimeMs first_minute_end = session.created + kMinuteMs;
     const bool spares =
         session.user.empty() && session.seen < first_minute_end && now >= first_minute_end;
-    if (spares || slid - session.deadline() >= std::max<TimeMs>(quantum, 1)) session.seen = now;
+    if (spares || now - session.seen >= std::max<TimeMs>(quantum, 1)) session.seen = now;
   }
 
   /// Forgets sessions that nothing can name any more, to keep the walks short.

@@ -43,7 +43,7 @@ TEST_F(SessionTest, IsGoneAtItsDeadlineForEveryCommand) {
   EXPECT_EQ(RevokeUser(space(), "shop", "ana", {}, shard.now, shard.batch), 0U);
 }
 
-// A slide is recorded only when it moves the deadline by min(quantum, 5 % of idle).
+// A use is recorded only min(quantum, 5 % of idle) after the last recorded one.
 TEST_F(SessionTest, SlidesInQuanta) {
   const IssuedSession made = Create("ana");
   const TimeMs start = shard.now;
@@ -64,6 +64,16 @@ TEST_F(SessionTest, SlidesInQuanta) {
   EXPECT_EQ(Get(short_lived.token)->deadline, short_lived.deadline);
   shard.now += 1;
   EXPECT_EQ(Get(short_lived.token)->deadline, short_lived.deadline + 500) << "5 % of 10 s";
+}
+
+// The session limit evicts by the last use, and a later preset measures the idle time from it.
+TEST_F(SessionTest, UseIsRecordedAlthoughTheDeadlineCannotMove) {
+  SessionRequest request = Request("ana");
+  request.idle_ms = request.abs_ms = kDayMs;
+  const IssuedSession made = Create(request);
+  shard.now += kMinuteMs;
+  EXPECT_EQ(Get(made.token)->deadline, made.deadline);
+  EXPECT_EQ(View(made.token).seen, shard.now);
 }
 
 // Where writes are refused a read answers all the same, and moves nothing.
