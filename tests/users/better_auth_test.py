@@ -1,9 +1,7 @@
 """better-auth with its Redis storage, from npm, in a cluster that grows."""
 
 import json
-import subprocess
 import typing
-import unittest
 
 from growing import USERS, Browser, GrowingCase
 from users import HERE
@@ -11,11 +9,6 @@ from users import HERE
 
 class BetterAuth(GrowingCase):
     SESSIONS = "better-auth:" + "[A-Za-z0-9]" * 32
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        if int(subprocess.check_output(["node", "-p", "parseInt(process.versions.node)"])) < 20:
-            raise unittest.SkipTest("better-auth needs Node.js 20")
 
     def call(self, cookies: str, path: str, form: dict[str, str] | None = None) -> typing.Any:
         body = None if form is None else json.dumps(form)

@@ -50,7 +50,7 @@ const FRAMEWORKS = {
   Hono: hono,
   Fetch: fetchHandler,
   'Fastify 4': fastify('fastify-4'),
-  ...(parseInt(process.versions.node) >= 20 && { 'Fastify 5': fastify('fastify') }),
+  'Fastify 5': fastify('fastify'),
 };
 
 /** Starts an app, and returns a function that requests a given route handler like a browser. */

@@ -15,7 +15,6 @@ import { cloakroom } from 'cloakroom-session/better-auth';
 import { Sessions } from 'cloakroom-session/core';
 import { connect, connectWithLog } from './server.js';
 
-globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18 has no global `crypto`.
 const ORIGIN = 'http://127.0.0.1';
 const USERS = ['ana', 'bob', 'root'];
 const DAY_MS = 86400000;

@@ -117,7 +117,7 @@ export const FRAMEWORKS = {
   'Express 4': express('express-4'),
   'Express 5': express('express'),
   'Fastify 4': fastify('fastify-4'),
-  ...(parseInt(process.versions.node) >= 20 && { 'Fastify 5': fastify('fastify') }),
+  'Fastify 5': fastify('fastify'),
   Hono: hono,
   Fetch: fetchHandler,
 };

@@ -184,9 +184,7 @@ test('a login that begins a new session replaces the old id, and derives one', a
   }
 });
 
-const skip = parseInt(process.versions.node) < 20 && 'Fastify 5 needs Node 20';
-
-test("Fastify: Passport's login and a login after regenerate derive ids", { skip }, async (t) => {
+test("Fastify: Passport's login and a login after regenerate derive ids", async (t) => {
   const app = (await import('fastify')).default();
   await app.register(cloakroom, { client: await connect(t), namespace: 'shop', secret: 's' });
   const passport = new (await import('@fastify/passport')).Authenticator();

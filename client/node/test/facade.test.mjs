@@ -4,7 +4,6 @@ import { test } from 'node:test';
 import cloakroom from 'cloakroom-session/fastify';
 import { connect } from './server.js';
 
-const options = { skip: parseInt(process.versions.node) < 20 && 'Fastify 5 needs Node 20' };
 const load = async (name) => (await import(name)).default;
 
 /** Starts a Fastify app, and returns a factory for test browsers that run given route handlers. */
@@ -59,7 +58,7 @@ const ROUTES = [
   (request, reply) => reply.flash('info'),
 ];
 
-test('Fastify adapter: the session behaves like @fastify/session', options, async (t) => {
+test('Fastify adapter: the session behaves like @fastify/session', async (t) => {
   const [usual, ours] = await Promise.all([true, false].map(async (isUsual) => {
     const visit = (await start(t, isUsual)).browser();
     const results = [];
@@ -69,7 +68,7 @@ test('Fastify adapter: the session behaves like @fastify/session', options, asyn
   assert.deepEqual(ours, usual);
 });
 
-test("Passport: logins appear in the device list, and logouts are final", options, async (t) => {
+test("Passport: logins appear in the device list, and logouts are final", async (t) => {
   const { app, browser } = await start(t);
   const visit = browser();
   await visit(put({ cart: 1 }));
@@ -93,7 +92,7 @@ test("Passport: logins appear in the device list, and logouts are final", option
 });
 
 for (const keepSessionInfo of [false, true]) {
-  test(`Passport: a login replaces the user, keepSessionInfo ${keepSessionInfo}`, options,
+  test(`Passport: a login replaces the user, keepSessionInfo ${keepSessionInfo}`,
     async (t) => {
       const { app, browser } = await start(t);
       const visit = browser();
@@ -114,7 +113,7 @@ for (const keepSessionInfo of [false, true]) {
     });
 }
 
-test('Passport: a logout from an impersonation can leave a flash message', options, async (t) => {
+test('Passport: a logout from an impersonation can leave a flash message', async (t) => {
   const { app, browser } = await start(t);
   const visit = browser();
   await visit((request) => request.logIn('sam'));
@@ -131,7 +130,7 @@ test('Passport: a logout from an impersonation can leave a flash message', optio
     [[null, null, null, false], []]);
 });
 
-test('a CSRF token works only with its session', options, async (t) => {
+test('a CSRF token works only with its session', async (t) => {
   const { browser } = await start(t);
   const visit = browser();
   const headers = { 'csrf-token': await visit((request, reply) => reply.generateCsrf()) };
@@ -139,7 +138,7 @@ test('a CSRF token works only with its session', options, async (t) => {
   assert.deepEqual([await post(visit), await post(browser())], ['done', 403]);
 });
 
-test('sessionId returns the id that is later sent in the cookie', options, async (t) => {
+test('sessionId returns the id that is later sent in the cookie', async (t) => {
   const visit = (await start(t)).browser();
   const id = await visit(({ session }) => session.sessionId);
   assert.equal(await visit(({ session }) => session.id), id);

@@ -20,7 +20,6 @@ import { createClient } from 'redis-5';
 import request from 'supertest';
 import { PROGRAM } from './server.js';
 
-globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18 has no global `crypto`.
 Object.assign(process.env, { CLOAKROOM_SERVER: PROGRAM, CLOAKROOM_TEST_URLS: '' });
 const client = await createClient({ url: start() }).connect();
 after(() => client.destroy());

@@ -10,7 +10,6 @@ import { Hono } from 'hono';
 import { SignJWT, UnsecuredJWT, exportJWK, generateKeyPair } from 'jose';
 import { connect } from './server.js';
 
-globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18 has no global `crypto`.
 const EVENT = 'http://schemas.openid.net/event/backchannel-logout';
 const recipe = readFileSync(new URL('../../../docs/frameworks/oidc.md', import.meta.url), 'utf8')
   .match(/```js\n(.*?)```/s)[1].replace("'jose'", `'${import.meta.resolve('jose')}'`);

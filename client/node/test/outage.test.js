@@ -44,8 +44,7 @@ async function application(t, code, storePort) {
   };
 }
 
-const skip = parseInt(process.versions.node) < 20 && 'the current clients need Node 20';
-describe("the README's set-up", { skip, concurrency: true, timeout: 180000 }, () => {
+describe("the README's set-up", { concurrency: true, timeout: 180000 }, () => {
   for (const [name, code] of Object.entries(SET_UPS)) {
     test(`the store recovers from an outage at startup or later with ${name}`, async (t) => {
       const port = await freePort();

@@ -20,7 +20,6 @@ import { Hono } from 'hono';
 import { connect } from './server.js';
 import { call, put, read, site, user } from './site.js';
 
-globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18 has no global `crypto`.
 const secret = 'made up for the tests, and long enough';
 
 async function listen(t, server) {

@@ -47,8 +47,8 @@ const ALL_CLIENTS = {
   'node-redis 5': nodeRedis('redis-5'),
   'node-redis 5 with RESP3': nodeRedis('redis-5', { RESP: 3 }),
   'ioredis 5': ioredis('ioredis-5', { enableAutoPipelining: true, stringNumbers: true }),
-  ...(parseInt(process.versions.node) >= 20
-    && { 'node-redis 6': nodeRedis('redis'), 'ioredis 6': ioredis('ioredis') }),
+  'node-redis 6': nodeRedis('redis'),
+  'ioredis 6': ioredis('ioredis'),
 };
 
 /** The clients to test. They load slowly, so the default is one version of each library. */

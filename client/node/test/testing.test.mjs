@@ -110,8 +110,7 @@ test('advance makes a cookie due for its extension, also in another copy of the 
   assert.equal(output.trim().replaceAll('\n', ' '), 'false false true false false false');
 });
 
-const skip = parseInt(process.versions.node) < 20 && 'node-redis 6 needs Node 20';
-test("the guide's application serves a login and passes 60 tests", { skip }, async (t) => {
+test("the guide's application serves a login and passes 60 tests", async (t) => {
   const project = mkdtempSync(join(tmpdir(), 'cloakroom-node-'));
   t.after(() => rmSync(project, { recursive: true }));
   symlinkSync(join(PACKAGE, 'node_modules'), join(project, 'node_modules'));

@@ -43,8 +43,7 @@ def install() -> None:
     if "CLOAKROOM_NEWEST" in os.environ:
         names = json.loads((HERE / "package.json").read_text("utf-8"))["dependencies"]
         installed.unlink(missing_ok=True)
-        run("npm", "install", *options,  # the manual asks for TypeScript 5
-            *(f"{name}@latest" for name in names if name != "typescript"))
+        run("npm", "install", *options, *(f"{name}@latest" for name in names))
     elif not installed.exists() or installed.read_bytes() != lock.read_bytes():
         run("npm", "ci", *options)
         shutil.copy(lock, installed)

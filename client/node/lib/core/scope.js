@@ -81,7 +81,7 @@ function trackRequests() {
     const scope = scopeOf(request, response);
     const { emit } = request;
     context.enterWith(scope);
-    // From Node 24 on, `enterWith` does not reach the events of the request's body.
+    // `enterWith` does not reach the events of the request's body.
     request.emit = (/** @type {unknown[]} */ ...args) => (
       runIn(currentScope() ?? scope, () => emit.apply(request, args)));
   });
