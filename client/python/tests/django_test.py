@@ -149,6 +149,21 @@ class DjangoTest(DjangoCase):
         auth.logout(request)
         self.assertEqual(cloakroom().devices(1), [])
 
+    def test_hand_written_login_records_device_metadata(self):
+        self.configure(USER="account")
+        self.browser.defaults["HTTP_USER_AGENT"] = "Phone"
+        self.visit(lambda request: (request.session.update({"account": 1}), saved(account=2)))
+        self.configure(USER="account", META=lambda request: {"path": request.path})
+        self.visit(lambda request: request.session.update({"account": 3}))
+        self.assertEqual([each.meta for user in (2, 3) for each in cloakroom().devices(user)],
+                         [{}, {"path": "/"}])
+        self.browser.cookies.clear()
+        self.configure(USER="account")
+        self.fill_cart()
+        self.visit(lambda request: request.session.update({"account": 4}))
+        self.assertEqual([each.meta for each in cloakroom().devices(4)],
+                         [{"agent": "Phone", "ip": "127.0.0.1"}])
+
     def test_middleware_records_device_metadata_for_any_login(self):
         self.configure(META=lambda request: {"path": request.path})
 

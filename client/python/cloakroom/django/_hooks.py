@@ -27,7 +27,7 @@ from ._settings import option
 
 
 class SessionMiddleware(middleware.SessionMiddleware):  # type: ignore[misc]
-    """Replaces Django's middleware, to record device metadata even without `auth.login`."""
+    """Replaces Django's middleware, to record device metadata for anonymous sessions too."""
 
     def process_request(self, request: Any) -> Any:
         answer = super().process_request(request)

@@ -251,9 +251,7 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
         self._reauth(may_revive=False)
 
     def _reauth(self, may_revive: bool) -> None:
-        state = self._core.context
-        if isinstance(state, RequestState) and getattr(state.request, "session", None) is self:
-            self._record_meta(state.request)
+        self._record_own_meta()
         self._replace_key(functools.partial(self._core.reauth, may_revive=may_revive))
 
     def _replace_key(self, operation: Callable[[Data], Plan[None]]) -> None:
@@ -310,6 +308,12 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
     def _record_meta(self, request: Any) -> None:
         self._core.meta = meta_of(request)
 
+    def _record_own_meta(self) -> None:
+        """Describes the current request's device, unless this is another browser's session."""
+        state = self._core.context
+        if isinstance(state, RequestState) and getattr(state.request, "session", None) is self:
+            self._record_meta(state.request)
+
     def _leaves_cookie(self) -> bool:
         """Whether the browser's cookie must stay as it is, because it may be a newer one."""
         return self._core.token is None and not self._core.has_ended
@@ -354,6 +358,8 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
         does, so that they are not stored under the old session key."""
         core = self._opened()
         data = storable(self._session)
+        if not core.meta and core.names_new_user(data):  # A login without `auth.login`.
+            self._record_own_meta()
         old_token = core.token
         old_user = core.user
         anonymous_data = self._visitors_data
