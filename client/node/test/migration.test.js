@@ -1,9 +1,10 @@
-// Tests sessions of connect-redis that cannot or must not migrate, with both stores.
+// Tests sessions of connect-redis that cannot or must not migrate, and the migration in Fastify.
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { CloakroomStore, DropInStore } = require('cloakroom-session');
 const { FaultProxy, refuse } = require('./proxy');
+const { connect } = require('./server');
 const { site, user } = require('./site');
 
 const ANA = '{"cookie":{},"userId":"ana"}';
@@ -41,3 +42,26 @@ for (const [Store, write] of [[CloakroomStore, 'SESSION.PUT'], [DropInStore, 'SE
     }
   });
 }
+
+test('Fastify: a login that migrates has its browser and address at once', async (t) => {
+  const client = await connect(t);
+  const store = new DropInStore({ client, namespace: 'shop', user, takeOver: { since: 1 } });
+  const secret = 's'.repeat(32);
+  const app = require('fastify')();
+  app.register(require('@fastify/cookie'), { secret });
+  app.register(require('@fastify/session'), { store, secret, cookie: { secure: false } });
+  app.get('/', (request) => store.devices(request));
+  const url = await app.listen({ host: '127.0.0.1', port: 0 });
+  t.after(() => app.close());
+  // The cookie has the id in base64, whose end depends on the id's length.
+  for (const length of [32, 33, 34]) {
+    const id = 'i'.repeat(length);
+    await client.set(`sess:${id}`, JSON.stringify({ cookie: {}, userId: length }));
+    const list = Buffer.from(JSON.stringify([id, id])).toString('base64url');
+    const value = app.signCookie(`@fastify/session:v1.${list}`);
+    const cookie = `sessionId=${encodeURIComponent(value)}`;
+    const response = await fetch(url, { headers: { cookie, 'user-agent': 'Tablet' } });
+    assert.deepEqual((await response.json()).map(({ agent, ip }) => [agent, ip]),
+      [['Tablet', '127.0.0.1']]);
+  }
+});

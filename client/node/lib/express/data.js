@@ -66,13 +66,21 @@ const defaultMeta = (req) => ({
 });
 
 /**
+ * The forms of an id in a cookie. `@fastify/session` encodes a list that begins with the id.
+ * @param {string} id
+ */
+const cookieForms = (id) => [
+  encodeURIComponent(id), Buffer.from(JSON.stringify([id])).toString('base64url').slice(0, -2)];
+
+/**
  * Returns Node's running request if it has brought this session id. A page may also read the
  * sessions of other browsers.
  * @param {string} id
  */
 function presentingRequest(id) {
   const req = runningScope()?.req;
-  const isOwn = req?.sessionID === id || req?.headers.cookie?.includes(encodeURIComponent(id));
+  const isOwn = req?.sessionID === id
+    || cookieForms(id).some((form) => req?.headers.cookie?.includes(form));
   return isOwn ? req : undefined;
 }
 
