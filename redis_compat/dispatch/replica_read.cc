@@ -37,6 +37,7 @@ ReplicaRead ProbeReplicaRead(const CommandSpec& spec, Args args, const Shard& sh
     if (args.Is(i, "FROM") && IsAddressDue(sessions, found.view, args[i + 1], shard.now()))
       return ReplicaRead::kSlide;
   }
+  const TimeMs deadline = found.view.deadline();
   return deadline - shard.now() < kClockLagMaxMs ? ReplicaRead::kDeadline : ReplicaRead::kLocal;
 }
 
