@@ -69,6 +69,7 @@ if (isset($_GET['gate'])) {
 
 $reason = array_intersect_key($_GET, ['reason' => 0]);
 $answer = new stdClass();
+isset($_GET['renewed']) && session_regenerate_id(true);
 ($_GET['others'] ?? '') === 'before' && $store->endOtherDevices();
 switch ($path) {
     case '/calls':

@@ -56,13 +56,22 @@ final class DeviceCalls
         return $this->endSessions($user, fn (): int => $this->records->users()->revoke($user, $which, $reason));
     }
 
+    public function revokeAll(string $user, string $reason): int
+    {
+        $count = $this->revoke($user, ['ALL'], $reason);
+        if ($this->request->regeneration !== null && $this->owner()[0] === $user) {
+            $this->request->revokeUnsavedCopy($this->request->resolve(session_id()), $user);
+        }
+        return $count;
+    }
+
     public function revokeOthers(string $user, #[\SensitiveParameter] string $id, string $reason): int
     {
         if ($this->owner()[1] !== '') {
             // An impersonated session is none of the customer's devices.
             return $this->revoke($user, ['ALL'], $reason);
         }
-        $this->request->endsOldId = true;
+        $this->request->endCopies();
         return $this->endSessions($user, function () use ($user, $id, $reason): int {
             $read = $this->request->readOf($id);
             $current = $read->successor ?? $read;

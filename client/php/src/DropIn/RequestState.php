@@ -45,6 +45,8 @@ final class RequestState
     private bool $expectsLogin = false;
     /** The user's session that PHP has destroyed, until a login under another id shows that this was no logout. */
     private ?Read $destroyed = null;
+    /** The latest id to which this request has given a grace period. The links of earlier ids lead through it. */
+    private ?string $supersededId = null;
 
     /** @param RequestStart|null $start the request's start; if null, the time of each read is used */
     public function __construct(private readonly Records $records, private readonly ?RequestStart $start)
@@ -125,11 +127,32 @@ final class RequestState
         if ($copy === null) {
             $this->records->destroy($old->id);
         } elseif ($renewals->finish($record, $copy)) {
+            $this->supersededId = $old->id;
             $this->applyConcurrentChanges($old, new Read($id, $copy->handle, $copy->user, $sent), $old->fields);
             $copy->updated = $old->updated;
         } else {
             $this->destroy($id);
             $this->lost[] = $this->login = $old;
+        }
+    }
+
+    /** Lets no copy of the request's cookie outlive a renewal, whether that is past or yet to come. */
+    public function endCopies(): void
+    {
+        $this->endsOldId = true;
+        if ($this->supersededId !== null) {
+            $this->records->destroy($this->supersededId);
+            $this->supersededId = null;
+        }
+    }
+
+    /** Counts the login as revoked under its new id too, if the server has refused copyLogin(). */
+    public function revokeUnsavedCopy(#[\SensitiveParameter] string $id, string $user): void
+    {
+        if ($this->login?->user === $user && $this->readOf($id)?->handle === null) {
+            $copy = new Read($id, $this->login->handle, $user, $this->login->fields);
+            $copy->isRevoked = true;
+            $this->remember($copy, isNew: false);
         }
     }
 
@@ -407,7 +430,8 @@ final class RequestState
     private function readForSave(#[\SensitiveParameter] string $id, string $user): ?Read
     {
         $read = $this->reads[$id] ?? null;
-        $beginsAnother = $read?->isRevoked && ($id === $this->copy?->id || $user !== $read->user);
+        $isLoginUnderNewId = $this->expectsLogin && $id === $this->copy?->id;
+        $beginsAnother = $read?->isRevoked && ($isLoginUnderNewId || $user !== $read->user);
         return $beginsAnother ? new Read($id) : $read;
     }
 
