@@ -7,6 +7,9 @@ from places import HEAD_STARTS
 
 from .case import StoreCase
 
+# The applications whose drop-in store only logs a revoked login.
+DROP_REVOKED_LOGINS = "php", "scs", "gorilla", "gin", "echo"
+
 
 class Refusals(StoreCase):
     @property
@@ -35,7 +38,7 @@ class Refusals(StoreCase):
         if self.kind == "managed":
             self.assertEqual(second.sees("cart"), (None, "3"))
 
-    def test_revoked_login_is_refused_or_dropped(self) -> None:
+    def test_revoked_login_is_refused(self) -> None:
         for head_start in HEAD_STARTS:
             browser = self.visitor()
             with browser.slow("/login", user="ana", uncaught=1) as status:
@@ -44,7 +47,8 @@ class Refusals(StoreCase):
             if browser.user is None:
                 break
         self.assertIsNone(browser.user)
-        self.assertIn(status[0], [self.status] if self.kind == "managed" else [200, self.status])
+        drops_it = self.kind != "managed" and self.folder.name in DROP_REVOKED_LOGINS
+        self.assertEqual(status[0], 200 if drops_it else self.status)
 
     def test_application_can_still_catch_the_error(self) -> None:
         self.server.call("SESSION.BLOCK", NAMESPACE, "ana")

@@ -119,7 +119,7 @@ async function saveSession(request, id, read, write) {
   try {
     handle = await send(kind, save);
   } catch (error) {
-    if (!hasCode(error, 'REVOKED')) throw error;
+    if (!hasCode(error, 'REVOKED') || !continuesLogin(save)) throw error;
     return undefined; // core/auth-age.js has logged the refusal.
   }
   if (!handle) return dropRefused(kind, save);
@@ -155,6 +155,14 @@ function baseFor(id, read, user) {
  */
 function mayCopyLogin({ base, user, hasBegunLogin }) {
   return !hasBegunLogin && (!base.handle || base.isNew || user !== base.user);
+}
+
+/**
+ * Whether the save only renews the request's login. After a revocation, it is a late write.
+ * @param {Save} save
+ */
+function continuesLogin({ user, previous, isLogin, hasBegunLogin }) {
+  return user === previous.user && !isLogin && !hasBegunLogin;
 }
 
 /**

@@ -264,7 +264,11 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
 
   private void dropLogin(String reason) {
     session.dropLogin();
-    LOG.warn("A login is dropped, because " + reason + " during its request. To log in after "
+    warnOfLostLogin(reason);
+  }
+
+  private static void warnOfLostLogin(String reason) {
+    LOG.warn("A login is not saved, because " + reason + " during its request. To log in after "
         + "another service has reset the password, call CloakroomSessionRepository.beginLogin");
   }
 
@@ -288,8 +292,7 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
   private void handleFailure(DataAccessException error) {
     String code = Commands.codeOf(error);
     if (code.equals("REVOKED")) {
-      dropLogin("its user was logged out everywhere");
-      return;
+      warnOfLostLogin("its user was logged out everywhere");
     }
     LoginRefusedException refusal = LoginRefusedException.of(error);
     if (refusal != null) {

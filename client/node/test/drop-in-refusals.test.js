@@ -1,0 +1,45 @@
+// Tests which saves of the drop-in store fail after "log out everywhere", and which are dropped.
+'use strict';
+const assert = require('node:assert/strict');
+const { test } = require('node:test');
+const { setTimeout: sleep } = require('node:timers/promises');
+const { DropInStore } = require('cloakroom-session');
+const { call, put, site, user } = require('./site');
+
+const options = { Store: DropInStore, user, warn() {} };
+
+/** Another service revokes the user. The pause outlasts a login's way to the server. */
+async function revoke(send) {
+  await sleep(200);
+  await send('SESSION.REVOKE', 'shop', 'ana', 'ALL');
+}
+
+test('a revocation fails a login, but drops the save after a renewal', async (t) => {
+  const { store, after, send } = await site(t, options);
+  for (const [before, expected] of [[{ cart: 3 }, 'REVOKED'], [{ userId: 'ana' }, null]]) {
+    const browser = await after(put(before));
+    assert.equal(await browser.run(async (req) => {
+      await call(req.session, 'regenerate');
+      await revoke(send);
+      req.session.userId = 'ana';
+    }), expected);
+    assert.deepEqual(await store.devices('ana'), []);
+  }
+});
+
+test('Fastify: a revoked login gets status 403 and no cookie', async (t) => {
+  const { store, send } = await site(t, options);
+  const app = require('fastify')();
+  app.register(require('@fastify/cookie'));
+  app.register(require('@fastify/session'),
+    { store, secret: 's'.repeat(32), cookie: { secure: false } });
+  app.get('/', async ({ session }) => {
+    await revoke(send);
+    session.userId = 'ana';
+    return 'welcome';
+  });
+  const url = await app.listen({ host: '127.0.0.1', port: 0 });
+  t.after(() => app.close());
+  const { status, headers } = await fetch(url);
+  assert.deepEqual([status, headers.get('set-cookie')], [403, null]);
+});
