@@ -127,9 +127,6 @@ func (s *Store) EndOtherDevices(ctx context.Context, user string) (int, error) {
 	request.state().mu.Unlock()
 
 	selected := revocation{user: user, scope: otherDevices, handle: ownHandle}
-	if ownHandle == "" {
-		selected.scope = allDevices
-	}
 	count, err := s.revoke(ctx, selected, "other devices logged out")
 	if err != nil {
 		return count, err
@@ -174,16 +171,16 @@ type revocationScope int
 
 const (
 	oneDevice    revocationScope = iota // the session with the handle
-	otherDevices                        // all but that one
+	otherDevices                        // all but that one, if there is a handle
 	allDevices
 )
 
 // options returns the options of SESSION.REVOKE.
 func (r revocation) options() []any {
-	switch r.scope {
-	case oneDevice:
+	switch {
+	case r.scope == oneDevice:
 		return []any{"HANDLE", 1, r.handle}
-	case otherDevices:
+	case r.scope == otherDevices && r.handle != "":
 		return []any{"ALL", "EXCEPTHANDLE", r.handle}
 	default:
 		return []any{"ALL"}
@@ -216,7 +213,7 @@ func (s *Store) revoke(ctx context.Context, selected revocation, usualReason str
 	defer state.mu.Unlock()
 
 	var count int
-	err := request.endSessions(ctx, selected.covers, func() error {
+	err := request.endSessions(ctx, selected, func() error {
 		reply, err := s.call(ctx, "SESSION.REVOKE", s.namespace, selected.user, selected.options(),
 			reasonOption(ctx, usualReason))
 		if err != nil {

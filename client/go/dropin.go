@@ -158,9 +158,6 @@ func (d *DropIn[K]) Destroy(ctx context.Context, id string) error {
 	request.mu.Lock()
 	defer request.mu.Unlock()
 	request.isPassive = false
-	if id == "" {
-		return nil
-	}
 	return request.destroy(ctx, id)
 }
 

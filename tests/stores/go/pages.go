@@ -19,6 +19,12 @@ func serve(w http.ResponseWriter, r *http.Request, devices *cloakroom.Store, ope
 		return
 	}
 	waitAt(r.FormValue("gate"))
+	if r.FormValue("renewed") != "" {
+		if err := s.renew(); err != nil {
+			fail(w, r, err)
+			return
+		}
+	}
 	body, err := pageWithOthers(ctx, r, s, devices)
 	if err != nil {
 		fail(w, r, err)
