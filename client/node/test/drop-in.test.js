@@ -414,6 +414,24 @@ test('updateAllDevices is not undone by Fastify\'s saves and renewals', async (t
   }
 });
 
+test('Fastify: only a renewal after endAllDevices keeps the login', async (t) => {
+  const store = dropIn(await connect(t), { user });
+  const browser = await fastifySite(t, store);
+  for (const renewsAfter of [false, true]) {
+    const ana = browser();
+    await ana.run(set('userId', 'ana'));
+    const thief = browser(ana.cookie);
+    const [status] = await ana.run(async (req) => {
+      await req.session.regenerate(['userId']);
+      await store.endAllDevices(req);
+      if (renewsAfter) await req.session.regenerate(['userId']);
+    });
+    const userOf = async (each) => (await each.run(({ session }) => session.userId))[2][0];
+    assert.deepEqual([status, await userOf(ana), await userOf(thief)],
+      [200, renewsAfter ? 'ana' : null, null]);
+  }
+});
+
 test('SESSION.READ does not reveal the id of a Fastify session', async (t) => {
   const client = await connect(t);
   const store = dropIn(client, { user });

@@ -121,6 +121,7 @@ connect().then((client) => {
   for (const [name, page] of Object.entries({ ...PAGES, ...STORE_PAGES })) {
     app.get(`/${name}`, async (req, res) => {
       if (STORE_MODE === 'plain' && name in STORE_PAGES) return res.status(501).json({});
+      if (req.query.renewed) await PAGES.renew(req);
       if (req.query.others === 'before') await store.endOtherDevices(req);
       const body = await page(req);
       if (req.query.others === 'after') await store.endOtherDevices(req);

@@ -103,7 +103,7 @@ async function saveSession(request, id, read, write) {
   const hasBegunLogin = request.hasBegunLogin && !actingAs;
   // After `beginLogin`, a login that another service has ended is no obstacle to the next one.
   if (hasBegunLogin && read?.user) read.isRevoked = await request.hasEnded(read);
-  const base = baseFor(id, read, user);
+  const base = baseFor(id, read, user, write);
   const save = { ...owner, request, id, write, read, base, hasBegunLogin };
 
   if (mayCopyLogin(save)) {
@@ -140,11 +140,11 @@ async function refuseImpersonation({ records }, read, write) {
 
 /**
  * Returns the session that a write changes. A request that has revoked its own session, and then
- * saves another user or none, begins with an empty one.
- * @param {string} id @param {Read | undefined} read @param {string} user
+ * regenerates it or saves another user or none, begins with an empty one.
+ * @param {string} id @param {Read | undefined} read @param {string} user @param {Write} write
  */
-function baseFor(id, read, user) {
-  if (!read || (read.isRevoked && user !== read.user)) return emptyRead(id);
+function baseFor(id, read, user, write) {
+  if (!read || (read.isRevoked && (write.restarts || user !== read.user))) return emptyRead(id);
   return read;
 }
 
