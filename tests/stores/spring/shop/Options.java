@@ -91,6 +91,7 @@ class Options {
 
     @GetMapping("/end-others")
     Object endOthers(HttpServletRequest request, Principal user, String reason) {
+      Pages.renewIfAsked(request);
       // Without Spring Security's login, the attribute stands for a login of the site's own.
       String name =
           user == null ? (String) request.getSession().getAttribute("role") : user.getName();
@@ -98,7 +99,8 @@ class Options {
     }
 
     @GetMapping("/end-all")
-    Object endAll(Principal user, String reason) {
+    Object endAll(HttpServletRequest request, Principal user, String reason) {
+      Pages.renewIfAsked(request);
       return Map.of("ended", sessions.getObject().endAllDevices(user.getName(), reason));
     }
 

@@ -72,6 +72,13 @@ class Pages {
       waitAt(early);
     }
     waitAt(request, gate);
+    renewIfAsked(request);
+  }
+
+  static void renewIfAsked(HttpServletRequest request) {
+    if (request.getParameter("renewed") != null) {
+      request.changeSessionId();
+    }
   }
 
   @ExceptionHandler
