@@ -1,5 +1,6 @@
 """The rule "other devices include copies": a copy of the caller's own cookie or bearer token does
-not survive "log out other devices"."""
+not survive "log out other devices". With a drop-in store, an earlier renewal in the same request
+weakens neither that call nor "log out everywhere"."""
 
 import contextlib
 import itertools
@@ -23,6 +24,25 @@ class DropInCopies(StoreCase):
         thief = owner.copy()
         owner.get("/renew", others="before")
         self.assertEqual([owner.sees("cart"), thief.user, phone.user], [("ana", "3"), None, None])
+
+    def test_renewal_before_the_call_ends_the_copy_too(self) -> None:
+        owner, phone = self.logged_in(), self.logged_in()
+        thief = owner.copy()
+        owner.get("/end-others", renewed=1)
+        self.assertEqual([owner.sees("cart"), thief.user, phone.user], [("ana", "3"), None, None])
+
+    def test_renewal_before_log_out_everywhere_keeps_nobody_logged_in(self) -> None:
+        owner, phone = self.logged_in(), self.logged_in()
+        thief = owner.copy()
+        owner.get("/end-all", renewed=1)
+        self.assertEqual([owner.user, thief.user, phone.user, self.devices()], [None] * 3 + [[]])
+
+    def test_login_after_log_out_everywhere_works_despite_an_earlier_renewal(self) -> None:
+        for begin in (self.visitor, self.logged_in):
+            owner = begin()
+            thief, phone = owner.copy(), self.logged_in()
+            owner.get("/reset", user="ana", renewed=1)
+            self.assertEqual([owner.user, thief.user, phone.user], ["ana", None, None])
 
 
 class Copies(StoreCase):
