@@ -41,7 +41,7 @@ jobs:
           distribution: temurin
           java-version: 25
       - uses: actions/setup-python@v6  # reads .python-version
-      - uses: mamba-org/setup-micromamba@v3  # for GCC, the current Redis and Valkey, Go, staticcheck and actionlint
+      - uses: mamba-org/setup-micromamba@v3  # for GCC, the current Redis and Valkey, Go and actionlint
         with:
           init-shell: none
           generate-run-shell: false
