@@ -101,11 +101,11 @@ std::string PlainHelp(const CLI::App* app, const std::string& name, CLI::AppForm
                      footer.empty() ? "" : '\n' + footer + '\n');
 }
 
-/// The option that `word` is if its value may hold a password, as --pass for "--pass=x". Or "".
-std::string_view SecretOptionIn(std::string_view word) {
+/// The option that `arg` is if its value may hold a password, as --pass for "--pass=x". Or "".
+std::string_view SecretOptionIn(std::string_view arg) {
   for (const std::string_view name : {"--pass", "--url"})
-    if (word.substr(0, word.find('=')) == name) return name;
-  return word.starts_with("-a") ? "-a" : word.starts_with("-u") ? "-u" : "";
+    if (arg.substr(0, arg.find('=')) == name) return name;
+  return arg.starts_with("-a") ? "-a" : arg.starts_with("-u") ? "-u" : "";
 }
 
 /// An option that seems to have taken the next option as its value.
@@ -163,8 +163,8 @@ void ThrowIfDangerous(const CLI::App& app) {
 
 int ReportParseError(const CLI::App& app, const CLI::ParseError& error) {
   if (error.get_exit_code() == 0) return app.exit(error);
-  // CLI11's message repeats the words that it refuses, which may have a password.
-  const auto is_secret = [](const std::string& word) { return !SecretOptionIn(word).empty(); };
+  // CLI11's message repeats the arguments that it refuses, which may have a password.
+  const auto is_secret = [](const std::string& arg) { return !SecretOptionIn(arg).empty(); };
   if (!FindMissingValues(app).empty())
     ReportMissingValues(app);
   else if (app.get_prefix_command() ||
