@@ -303,7 +303,8 @@ func (r *dropInRequest[K]) sendSave(ctx context.Context, save *pendingSave, opti
 	}
 	reply, err := d.call(ctx, "SESSION.SAVE", d.namespace, save.id, "IDLE", seconds(save.ttl),
 		condition, options, save.changes.options())
-	if errors.Is(err, ErrRevoked) { // See the rule "a revocation refuses earlier logins".
+	if errors.Is(err, ErrRevoked) && r.predecessorOf(save) != nil {
+		// The save only renews the request's own login, which has ended: it is no refused login.
 		slog.Warn("cloakroom: a login was not saved", "error", err)
 		return nil
 	}

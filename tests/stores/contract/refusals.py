@@ -7,9 +7,6 @@ from places import HEAD_STARTS
 
 from .case import StoreCase
 
-# The applications whose drop-in store only logs a revoked login.
-DROP_REVOKED_LOGINS = "php", "scs", "gorilla", "gin", "echo"
-
 
 class Refusals(StoreCase):
     @property
@@ -47,8 +44,7 @@ class Refusals(StoreCase):
             if browser.user is None:
                 break
         self.assertIsNone(browser.user)
-        drops_it = self.kind != "managed" and self.folder.name in DROP_REVOKED_LOGINS
-        self.assertEqual(status[0], 200 if drops_it else self.status)
+        self.assertEqual(status[0], self.status)
 
     def test_application_can_still_catch_the_error(self) -> None:
         self.server.call("SESSION.BLOCK", NAMESPACE, "ana")

@@ -76,8 +76,7 @@ final class EarlyLogin
         } catch (StoreException $e) {
             $this->sent = $e->isLostReply() ? $this->sent : null;
             $this->failure = $e->is('ERR') ? $e : null;
-            // A revoked login is dropped without an error.
-            return $e->is('BLOCKED', 'SESSLIMIT');
+            return $this->request->refusesLogin($e, $user);
         }
     }
 

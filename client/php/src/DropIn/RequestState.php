@@ -406,6 +406,12 @@ final class RequestState
         }
     }
 
+    /** Whether the error refuses a login. A revoked save that only renews the request's own login is dropped. */
+    public function refusesLogin(StoreException $error, string $user): bool
+    {
+        return $error->is('BLOCKED', 'SESSLIMIT') || ($error->is('REVOKED') && $user !== $this->login?->user);
+    }
+
     /** Returns the stored session that a save under `$id` changes or copies. */
     private function sessionBefore(#[\SensitiveParameter] string $id): ?Read
     {
@@ -466,6 +472,9 @@ final class RequestState
                 SaveKind::Replace => $this->replace($read, $fields, $user),
             };
         } catch (StoreException $e) {
+            if ($this->refusesLogin($e, $user)) {
+                throw $e;
+            }
             self::dropIfRevoked($e);
             return null;
         }
