@@ -123,8 +123,10 @@ std::vector<MissingValue> FindMissingValues(const CLI::App& app) {
     for (const std::string& value : option->results()) {
       const std::string_view secret = option->check_lname("pass") ? "" : SecretOptionIn(value);
       const std::string next = value.substr(0, value.find('='));
+      // The password is attached, or it would become the name of the tool's command.
+      const bool shows_password = secret == next && (next != value || app.get_prefix_command());
       if (!secret.empty())
-        found.push_back({name, std::string(secret), secret.starts_with("--") && next != value});
+        found.push_back({name, std::string(secret), shows_password});
       else if (value.starts_with('-') && app.get_option_no_throw(next) != nullptr)
         found.push_back({name, next, next == "--dry-run"});
     }
@@ -165,13 +167,20 @@ int ReportParseError(const CLI::App& app, const CLI::ParseError& error) {
   if (error.get_exit_code() == 0) return app.exit(error);
   // CLI11's message repeats the arguments that it refuses, which may have a password.
   const auto is_secret = [](const std::string& arg) { return !SecretOptionIn(arg).empty(); };
+  const std::string_view message = error.what();
+  const bool has_login = message.find('@', message.find("://")) != message.npos &&
+                         message.find("password@]") == message.npos;  // as in a URL's syntax
   if (!FindMissingValues(app).empty())
     ReportMissingValues(app);
-  else if (app.get_prefix_command() ||
-           std::ranges::none_of(app.remaining(/*recurse=*/true), is_secret))
-    app.exit(error);
+  else if (has_login)
+    fmt::print(stderr, "cloakroom-cli: An address is not expected there. Is a variable empty?\n");
+  else if (!app.get_prefix_command() &&
+           std::ranges::any_of(app.remaining(/*recurse=*/true), is_secret))
+    fmt::print(stderr,
+               "cloakroom-cli: Put the options of the connection before the command, and -- before "
+               "an argument that begins with a dash\n");
   else
-    fmt::print(stderr, "cloakroom-cli: Put the options of the connection before the command\n");
+    app.exit(error);
   return 2;
 }
 

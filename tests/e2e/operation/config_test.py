@@ -150,6 +150,8 @@ class MissingValues(FileCase):
                            ("-n --pass=hunter2 PING", "option --pass"),
                            ("-n -ahunter2 PING", "option -a"),
                            ("--tls --cacert --url=redis://:hunter2@localhost PING", "option --url"),
+                           ("--user -a -xhunter2 PING", "option -a"),
+                           ("copy-in --sample redis://:hunter2@localhost", "variable empty"),
                            ("doctor --user -a hunter2", "before the command"),
                            ("-a --hunter2 GET", "wrong number")):
             ended = subprocess.run([*tool, *line.split()], capture_output=True, text=True,
