@@ -37,7 +37,8 @@ class Nemesis {
         {"sync", &Nemesis::FailSync},    {"tail", &Nemesis::LoseTail},
         {"wipe", &Nemesis::Wipe},        {"put back", &Nemesis::PutBack},
         {"clone", &Nemesis::Clone},      {"mute", &Nemesis::Mute},
-        {"pause", &Nemesis::Pause},      {"stall", &Nemesis::StallDisk}};
+        {"pause", &Nemesis::Pause},      {"stall", &Nemesis::StallDisk},
+        {"kill all", &Nemesis::KillAll}};
     std::vector<Act> acts;
     if (only.empty()) acts.push_back(&Nemesis::Stop);
     // A run has some kinds, so that each of them is met often and by itself.
