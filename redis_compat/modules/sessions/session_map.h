@@ -10,6 +10,7 @@
 #include "redis_compat/dispatch/services.h"
 #include "store/base/text/device_name.h"
 #include "store/base/text/ip_range.h"
+#include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
 #include "store/sessions/value/session_device.h"
@@ -127,6 +128,13 @@ inline void WriteListed(const CommandContext& ctx, const SessionView& session,
   const SessionDevice device = SessionDevice::Read(DeviceBytes(session, names));
   const TimeMs remembered = device.remembered ? session.created + device.remembered->until : 0;
   const bool is_remembered = remembered > ctx.now;
+  // A preset that came later changes the stored timeouts only at the session's next use.
+  const SessionSpace& space = ctx.keys.sessions();
+  TimeMs idle_ms = deadline - session.last_seen();
+  TimeMs abs_ms = std::max(session.abs(), remembered) - session.abs_start;
+  if (CutToPreset(space.PolicyOf(&space.NamespaceOf(session)), session.anonymous(), idle_ms,
+                  abs_ms))
+    deadline = std::min(session.last_seen() + idle_ms, session.abs_start + abs_ms);
   reply.Map((with_user ? 10 : 9) + DeviceEntries(device) + (is_remembered ? 1 : 0));
   if (with_user) reply.Pair("user", session.user);
   WriteHandle(handle, reply);
@@ -134,7 +142,7 @@ inline void WriteListed(const CommandContext& ctx, const SessionView& session,
   reply.NamedInteger("seen", ctx.ToWall(session.last_seen()));
   reply.NamedInteger("auth_at", ctx.ToWall(session.auth_at));
   reply.NamedInteger("deadline", ctx.ToWall(deadline));
-  reply.NamedInteger("abs", ctx.ToWall(std::max(session.abs(), remembered)));
+  reply.NamedInteger("abs", ctx.ToWall(session.abs_start + abs_ms));
   reply.Bulk("meta");
   // kReconnectMeta does not describe the device.
   reply.Map(CountClientMeta(session, names) - (FindMeta(session, names, kReconnectMeta) ? 1 : 0));

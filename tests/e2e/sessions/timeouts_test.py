@@ -50,6 +50,8 @@ class Enforce(InFolder):
             client.call("TEST.ADVANCE", 120_000)
             client.call("SESSION.GET", active)
         client.call("SESSION.POLICY", "shop", "SET", "idle", "15min", "preset", "enforce")
+        listed = as_map(client.call("SESSION.LIST", "shop", "ben")[1][0])
+        self.assertEqual(listed[b"deadline"] - listed[b"seen"], 900_000)
         self.assertIsNotNone(client.call("SESSION.GET", active))
         self.assertIsNone(client.call("SESSION.GET", idle))
         self.assertEqual(as_map(client.call("SESSION.WHY", idle))[b"reason"], b"idle")

@@ -93,7 +93,7 @@ TEST_F(UnusedSessionsTest, TheFirstUseAfterTheFirstMinuteIsLoggedWhateverTheQuan
   h.Run("SESSION.POLICY", "shop", "SET", "quantum-ms", "3600000");
   const std::string id = Crawl(1)[0];
   const std::string capped = NewId();
-  h.Run("SESSION.PUT", "shop", capped, "", "IDLE", "600", "ABS", "600");
+  h.Run("SESSION.PUT", "shop", capped, "", "IDLE", "86400", "ABS", "600");
   for (const auto& [span_ms, records] : {std::pair{59'999, 0U}, {1, 2U}, {61'000, 0U}}) {
     h.clock.Advance(span_ms);
     const uint64_t before = h.shard.log().last();
