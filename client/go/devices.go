@@ -127,6 +127,9 @@ func (s *Store) EndOtherDevices(ctx context.Context, user string) (int, error) {
 	request.state().mu.Unlock()
 
 	selected := revocation{user: user, scope: otherDevices, handle: ownHandle}
+	if ownHandle == "" {
+		selected.scope = allDevices
+	}
 	count, err := s.revoke(ctx, selected, "other devices logged out")
 	if err != nil {
 		return count, err
@@ -171,16 +174,16 @@ type revocationScope int
 
 const (
 	oneDevice    revocationScope = iota // the session with the handle
-	otherDevices                        // all but that one, if there is a handle
+	otherDevices                        // all but that one
 	allDevices
 )
 
 // options returns the options of SESSION.REVOKE.
 func (r revocation) options() []any {
-	switch {
-	case r.scope == oneDevice:
+	switch r.scope {
+	case oneDevice:
 		return []any{"HANDLE", 1, r.handle}
-	case r.scope == otherDevices && r.handle != "":
+	case otherDevices:
 		return []any{"ALL", "EXCEPTHANDLE", r.handle}
 	default:
 		return []any{"ALL"}
@@ -213,7 +216,7 @@ func (s *Store) revoke(ctx context.Context, selected revocation, usualReason str
 	defer state.mu.Unlock()
 
 	var count int
-	err := request.endSessions(ctx, selected, func() error {
+	err := request.endSessions(ctx, selected.covers, func() error {
 		reply, err := s.call(ctx, "SESSION.REVOKE", s.namespace, selected.user, selected.options(),
 			reasonOption(ctx, usualReason))
 		if err != nil {

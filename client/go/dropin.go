@@ -158,6 +158,9 @@ func (d *DropIn[K]) Destroy(ctx context.Context, id string) error {
 	request.mu.Lock()
 	defer request.mu.Unlock()
 	request.isPassive = false
+	if id == "" {
+		return nil
+	}
 	return request.destroy(ctx, id)
 }
 

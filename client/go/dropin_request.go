@@ -11,10 +11,6 @@ type dropInRequest[K comparable] struct {
 	requestState
 	store    *DropIn[K]
 	sessions []*knownSession // the latest first. An id that was loaded twice appears twice.
-
-	// revokedUser is whom the request has logged out everywhere between the two halves of her renewal.
-	// Her save under the new id is dropped, unless a further renewal or login has begun since.
-	revokedUser string
 }
 
 // knownSession is a session that a request has read or written. Its id is "" once the request has
@@ -164,12 +160,6 @@ func (d *DropIn[K]) readUpdatesAndLabel(ctx context.Context, session *knownSessi
 func (r *dropInRequest[K]) destroy(ctx context.Context, id string) error {
 	d := r.store
 	session := r.findID(id)
-	if id == "" || session == nil {
-		r.revokedUser = "" // The library gives up an id that it has yet to save.
-	}
-	if id == "" {
-		return nil
-	}
 	if session == nil {
 		_, err := d.sendDestroy(ctx, id)
 		return err
@@ -249,8 +239,8 @@ func (r *dropInRequest[K]) mayHideLogin(ctx context.Context) (bool, error) {
 }
 
 // endSessions implements [activeRequest]. Like destroy, it prepares for a save under a new id.
-func (r *dropInRequest[K]) endSessions(ctx context.Context, selected revocation, send func() error) error {
-	session := r.find(selected.covers)
+func (r *dropInRequest[K]) endSessions(ctx context.Context, covers func(*storedSession) bool, send func() error) error {
+	session := r.find(covers)
 	if session == nil {
 		return send()
 	}
@@ -261,8 +251,5 @@ func (r *dropInRequest[K]) endSessions(ctx context.Context, selected revocation,
 		return err
 	}
 	r.markEndedByRequest(session)
-	if session.id == "" && selected.scope == allDevices {
-		r.revokedUser = selected.user
-	}
 	return nil
 }

@@ -169,9 +169,6 @@ func (d *DropIn[K]) metaOfSave(save *pendingSave) []any {
 // create stores a session under an id that the request has not read. If the request has known other
 // sessions, the new one may be the library's copy of one of them.
 func (r *dropInRequest[K]) create(ctx context.Context, save *pendingSave) error {
-	if save.user != "" && save.user == r.revokedUser && !r.hasBegunLogin {
-		return nil
-	}
 	d := r.store
 	fields := Fields{}
 	fields.apply(save.fields)

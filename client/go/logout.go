@@ -128,11 +128,11 @@ func (s *Session) mayHideLogin(ctx context.Context) (bool, error) {
 }
 
 // endSessions implements [activeRequest]. Ending the request's own device is a logout.
-func (s *Session) endSessions(_ context.Context, selected revocation, send func() error) error {
+func (s *Session) endSessions(_ context.Context, covers func(*storedSession) bool, send func() error) error {
 	if err := send(); err != nil {
 		return err
 	}
-	if selected.covers(&s.storedSession) {
+	if covers(&s.storedSession) {
 		s.forgetSession()
 		s.mustSendCookie = true
 	}

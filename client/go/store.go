@@ -95,9 +95,9 @@ type activeRequest interface {
 	handleOf(user string) string
 	// mayHideLogin reports whether the request's stored session still exists, with values but no user.
 	mayHideLogin(ctx context.Context) (bool, error)
-	// endSessions calls send, which ends the selected sessions. If the request's own session is
-	// among them, the request remembers that.
-	endSessions(ctx context.Context, selected revocation, send func() error) error
+	// endSessions calls send, which ends the sessions for which covers is true. If the request's
+	// own session is among them, the request remembers that.
+	endSessions(ctx context.Context, covers func(*storedSession) bool, send func() error) error
 }
 
 // requestOf returns the request of a context. Any other context acts as one without a session.

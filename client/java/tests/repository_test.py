@@ -131,14 +131,6 @@ class Repository(ShopCase):
         wait_for(lambda: calls(admin, ["Count", self.name]) == [0])
         self.assertIsNone(browser.user)
 
-    def test_only_a_renewal_after_end_all_devices_keeps_the_login(self) -> None:
-        for before in ("renew", "migrate"):
-            for after in ([], [["renew"]], [["migrate"]]):
-                with self.subTest(before=before, after=after):
-                    browser = self.login()
-                    calls(browser, [before], ["EndAll", self.name], *after)
-                    self.assertEqual(browser.user, self.name if after else None)
-
     def test_update_all_devices_is_not_undone_by_concurrent_requests(self) -> None:
         """The contract covers plain saves, renewals and logins."""
         change = ["setMap", "cart", 5]

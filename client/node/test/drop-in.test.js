@@ -414,21 +414,20 @@ test('updateAllDevices is not undone by Fastify\'s saves and renewals', async (t
   }
 });
 
-test('Fastify: only a renewal after endAllDevices keeps the login', async (t) => {
+test('Fastify: regenerate after endAllDevices keeps the login', async (t) => {
   const store = dropIn(await connect(t), { user });
   const browser = await fastifySite(t, store);
-  for (const renewsAfter of [false, true]) {
+  for (const renewsBefore of [false, true]) {
     const ana = browser();
     await ana.run(set('userId', 'ana'));
     const thief = browser(ana.cookie);
     const [status] = await ana.run(async (req) => {
-      await req.session.regenerate(['userId']);
+      if (renewsBefore) await req.session.regenerate(['userId']);
       await store.endAllDevices(req);
-      if (renewsAfter) await req.session.regenerate(['userId']);
+      await req.session.regenerate(['userId']);
     });
     const userOf = async (each) => (await each.run(({ session }) => session.userId))[2][0];
-    assert.deepEqual([status, await userOf(ana), await userOf(thief)],
-      [200, renewsAfter ? 'ana' : null, null]);
+    assert.deepEqual([status, await userOf(ana), await userOf(thief)], [200, 'ana', null]);
   }
 });
 

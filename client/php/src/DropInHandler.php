@@ -307,7 +307,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /** Logs the user out everywhere, and returns the number of ended sessions. */
     public function endAllDevices(string|int|null $user = null, ?string $reason = null): int
     {
-        $count = $this->deviceCalls()->revokeAll($this->named($user), $reason ?? Users::ALL_ENDED);
+        $count = $this->deviceCalls()->revoke($this->named($user), ['ALL'], $reason ?? Users::ALL_ENDED);
         if ((string) $user === '') {
             $this->deviceCalls()->checkLoginIsKnown($this->named());
         }

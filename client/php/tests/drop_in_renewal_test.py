@@ -82,18 +82,6 @@ class RenewalTest(Pages):
                 self.assertEqual([self.session(older), self.session(old), self.session()],
                                  [{}, {}, ANA])
 
-    def test_only_a_renewal_after_ending_all_devices_keeps_the_login(self) -> None:
-        renewals = [f"session_regenerate_id({delete});" for delete in DELETES]
-        for before, after, is_full in itertools.product(renewals, ["", *renewals], (False, True)):
-            with self.subTest(before=before, after=after, is_full=is_full):
-                self.policy("max", 0)
-                old, _ = self.start(), self.log_in()
-                # Above its session limit, the server refuses the new id until the call makes room.
-                self.policy("max", int(is_full), "on-limit", "reject")
-                self.run_page(f"{before} $store->endAllDevices(); {after}")
-                self.assertEqual((self.session(old), self.session(), self.users()),
-                                 ({}, ANA, ["ana"]) if after else ({}, {}, []))
-
     def test_superseded_id_saves_but_sees_nothing_new(self) -> None:
         old = self.start()
         with self.slow(old.copy(), "$_SESSION['upload'] = 1;"):

@@ -1,6 +1,6 @@
 """The rule "other devices include copies": a copy of the caller's own cookie or bearer token does
-not survive "log out other devices". With a drop-in store, an earlier renewal in the same request
-weakens neither that call nor "log out everywhere"."""
+not survive "log out other devices". With a drop-in store, it survives neither that call nor "log out
+everywhere" if the same request has renewed the id before."""
 
 import contextlib
 import itertools
@@ -31,10 +31,18 @@ class DropInCopies(StoreCase):
         owner.get("/end-others", renewed=1)
         self.assertEqual([owner.sees("cart"), thief.user, phone.user], [("ana", "3"), None, None])
 
-    def test_renewal_before_log_out_everywhere_keeps_nobody_logged_in(self) -> None:
+    @not_for("spring")  # There the call also ends the renewed session.
+    def test_password_change_that_renews_first_keeps_the_caller_logged_in(self) -> None:
         owner, phone = self.logged_in(), self.logged_in()
         thief = owner.copy()
-        owner.get("/end-all", renewed=1)
+        owner.get("/end-all", renewed=1, then="set-user")
+        self.assertEqual([owner.user, thief.user, phone.user, len(self.devices())],
+                         ["ana", None, None, 1])
+
+    def test_page_that_renews_first_logs_the_caller_out_by_destroying_the_session(self) -> None:
+        owner, phone = self.logged_in(), self.logged_in()
+        thief = owner.copy()
+        owner.get("/end-all", renewed=1, then="logout")
         self.assertEqual([owner.user, thief.user, phone.user, self.devices()], [None] * 3 + [[]])
 
     def test_login_after_log_out_everywhere_works_despite_an_earlier_renewal(self) -> None:

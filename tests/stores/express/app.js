@@ -125,6 +125,8 @@ connect().then((client) => {
       if (req.query.others === 'before') await store.endOtherDevices(req);
       const body = await page(req);
       if (req.query.others === 'after') await store.endOtherDevices(req);
+      if (req.query.then === 'set-user') req.session.passport = { user: req.user };
+      if (req.query.then === 'logout') await PAGES.logout(req);
       return res.json(body ?? {});
     });
   }

@@ -173,7 +173,7 @@ func devicePage(ctx context.Context, r *http.Request, s session, devices *cloakr
 	case "/end-others":
 		_, err = devices.EndOtherDevices(ctx, s.user())
 	case "/end-all":
-		_, err = devices.EndAllDevices(ctx, s.user())
+		err = endAll(ctx, s, devices, r.FormValue("then"))
 	case "/update-all":
 		values := map[string]any{r.FormValue("key"): nullable(r.FormValue("value"))}
 		_, err = devices.UpdateAllDevices(ctx, r.FormValue("user"), values)
@@ -181,6 +181,21 @@ func devicePage(ctx context.Context, r *http.Request, s session, devices *cloakr
 		err = errNotOffered
 	}
 	return nil, err
+}
+
+func endAll(ctx context.Context, s session, devices *cloakroom.Store, then string) error {
+	user := s.user()
+	if _, err := devices.EndAllDevices(ctx, user); err != nil {
+		return err
+	}
+	switch then {
+	case "set-user":
+		return s.set("user", user)
+	case "logout":
+		return s.logout()
+	default:
+		return nil
+	}
 }
 
 func resetPassword(ctx context.Context, s session, devices *cloakroom.Store, user string) error {

@@ -69,6 +69,7 @@ if (isset($_GET['gate'])) {
 
 $reason = array_intersect_key($_GET, ['reason' => 0]);
 $answer = new stdClass();
+$caller = $_SESSION['user'] ?? null;
 isset($_GET['renewed']) && session_regenerate_id(true);
 ($_GET['others'] ?? '') === 'before' && $store->endOtherDevices();
 switch ($path) {
@@ -151,6 +152,8 @@ switch ($path) {
         };
 }
 ($_GET['others'] ?? '') === 'after' && $store->endOtherDevices();
+($_GET['then'] ?? '') === 'set-user' && $_SESSION['user'] = $caller;
+($_GET['then'] ?? '') === 'logout' && session_destroy();
 
 try {
     isset($_GET['uncaught']) || session_write_close();

@@ -18,8 +18,6 @@ class RequestState {
   #endedElsewhere = [];
   /** @type {Set<string | undefined>} the handles of the sessions that this request has destroyed */
   #destroyed = new Set();
-  /** @type {Read | undefined} the latest of them, as the request had read it */
-  #lastDestroyed;
   /** The user whom the request has seen, kept after it has destroyed its session. */
   lastUser = '';
   /** The most recent login of the request's own sessions. */
@@ -167,7 +165,6 @@ class RequestState {
     if (!read) return;
     this.#destroyed.add(read.handle);
     this.reads.delete(current.id);
-    this.#lastDestroyed = read;
     this.lastUser = shownUserOf(read);
     if (read.handle === current.handle) this.concurrent.record(read, current);
     else if (read.handle && !read.isRevoked) this.#endedElsewhere.push({ ...read });
@@ -188,21 +185,6 @@ class RequestState {
     const result = await revoke();
     for (const read of own) read.isRevoked = await this.hasEnded(read);
     return result;
-  }
-
-  /**
-   * Counts a login as revoked under its new id too, if `regenerate` has left it unsaved there. Its
-   * save is then dropped like that of any revoked session.
-   * @param {string} user whom the request has logged out everywhere
-   */
-  async revokeUnsavedCopy(user) {
-    const { records, req } = this;
-    const old = this.#lastDestroyed;
-    if (!user || old?.user !== user || !req?.session) return;
-    const id = String(req.sessionID);
-    if (this.reads.get(id)?.handle) return;
-    const shownUser = await records.userOf(records.encode(req.session));
-    if (shownUser === shownUserOf(old)) this.remember({ ...old, id, isRevoked: true });
   }
 
   /**

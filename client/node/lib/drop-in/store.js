@@ -337,7 +337,6 @@ class DropInStore extends Store {
     const { user, request } = await this.#identify(who);
     const count = await request.revoke(user, () => (
       this.#records.sessions.endAll(user, undefined, request.scope, reason)));
-    await request.revokeUnsavedCopy(user);
     if (typeof who === 'object') await request.checkLoginIsKnown(idOf(who), user);
     return count;
   }

@@ -56,15 +56,6 @@ final class DeviceCalls
         return $this->endSessions($user, fn (): int => $this->records->users()->revoke($user, $which, $reason));
     }
 
-    public function revokeAll(string $user, string $reason): int
-    {
-        $count = $this->revoke($user, ['ALL'], $reason);
-        if ($this->request->regeneration !== null && $this->owner()[0] === $user) {
-            $this->request->revokeUnsavedCopy($this->request->resolve(session_id()), $user);
-        }
-        return $count;
-    }
-
     public function revokeOthers(string $user, #[\SensitiveParameter] string $id, string $reason): int
     {
         if ($this->owner()[1] !== '') {

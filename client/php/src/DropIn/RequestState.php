@@ -146,16 +146,6 @@ final class RequestState
         }
     }
 
-    /** Counts the login as revoked under its new id too, if the server has refused copyLogin(). */
-    public function revokeUnsavedCopy(#[\SensitiveParameter] string $id, string $user): void
-    {
-        if ($this->login?->user === $user && $this->readOf($id)?->handle === null) {
-            $copy = new Read($id, $this->login->handle, $user, $this->login->fields);
-            $copy->isRevoked = true;
-            $this->remember($copy, isNew: false);
-        }
-    }
-
     /**
      * Saves the session under its new id right after session_regenerate_id() has left the old one. PHP would only
      * save it on close, so an update of all the user's sessions could miss it. Returns the copy, if it was stored.
@@ -436,8 +426,7 @@ final class RequestState
     private function readForSave(#[\SensitiveParameter] string $id, string $user): ?Read
     {
         $read = $this->reads[$id] ?? null;
-        $isLoginUnderNewId = $this->expectsLogin && $id === $this->copy?->id;
-        $beginsAnother = $read?->isRevoked && ($isLoginUnderNewId || $user !== $read->user);
+        $beginsAnother = $read?->isRevoked && ($id === $this->copy?->id || $user !== $read->user);
         return $beginsAnother ? new Read($id) : $read;
     }
 

@@ -99,9 +99,15 @@ class Options {
     }
 
     @GetMapping("/end-all")
-    Object endAll(HttpServletRequest request, Principal user, String reason) {
+    Object endAll(HttpServletRequest request, Principal user, String reason, String then) {
       Pages.renewIfAsked(request);
-      return Map.of("ended", sessions.getObject().endAllDevices(user.getName(), reason));
+      long count = sessions.getObject().endAllDevices(user.getName(), reason);
+      if ("set-user".equals(then)) {
+        Pages.setUser(request, user.getName());
+      } else if ("logout".equals(then)) {
+        request.getSession().invalidate();
+      }
+      return Map.of("ended", count);
     }
 
     @GetMapping("/why")

@@ -41,6 +41,10 @@ class Pages {
     if (request.getSession(false) != null) {
       request.changeSessionId();
     }
+    setUser(request, user);
+  }
+
+  static void setUser(HttpServletRequest request, String user) {
     request.getSession().setAttribute(SPRING_SECURITY_CONTEXT_KEY, new SecurityContextImpl(
         UsernamePasswordAuthenticationToken.authenticated(user, null, List.of())));
   }

@@ -283,8 +283,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
         "endOtherDevices needs a request that has used its session");
     String ownHandle = requestState.ownHandleOf(userOf(user));
     if (ownHandle == null) {
-      long count = backend.logouts().revokeAll(userOf(user), detail);
-      finishRevocation(user);
+      long count = endAllDevices(user, detail);
       Assert.state(!requestState.ownSession.ownership().mayHideLogin(),
           "This session has data but no user, so the store cannot log out its devices. In place of "
           + "the option `user` of other stores, log in with Spring Security, or set the attribute "
@@ -309,7 +308,6 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
   /** Logs the user out everywhere, with a reason for the history. */
   public long endAllDevices(String user, String reason) {
     long count = backend.logouts().revokeAll(userOf(user), orElse(reason, "logged out everywhere"));
-    backend.logouts().revokeUnsavedCopy(userOf(user));
     finishRevocation(user);
     return count;
   }

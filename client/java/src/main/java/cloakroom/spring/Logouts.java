@@ -93,20 +93,6 @@ record Logouts(Backend backend) {
     return command.getAsLong();
   }
 
-  /**
-   * Counts a login as revoked if the request has copied it into a session that is not saved yet, as
-   * Spring Security's migrateSession does.
-   */
-  void revokeUnsavedCopy(String user) {
-    CloakroomSession own = RequestState.current().ownSession;
-    Reread previous = own == null ? null : own.previousSession();
-    boolean isCopy = previous != null && previous.read().user().equals(user)
-        && !own.stored().isSaved() && own.ownerInAttributes().user().equals(user);
-    if (isCopy) {
-      own.markRevoked();
-    }
-  }
-
   private long revokeOwnSession(LongSupplier command) {
     RequestState requestState = RequestState.current();
     backend.oldKeys().delete(requestState.ownSession.stored().id());
