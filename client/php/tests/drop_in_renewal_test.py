@@ -82,6 +82,24 @@ class RenewalTest(Pages):
                 self.assertEqual([self.session(older), self.session(old), self.session()],
                                  [{}, {}, ANA])
 
+    def test_password_change_keeps_the_login_although_another_tab_has_renewed(self) -> None:
+        end, tab = "$store->endAllDevices();", "session_regenerate_id(false);"
+        for delete, renews_first, overlaps in itertools.product(DELETES, *[(False, True)] * 2):
+            renew = f"session_regenerate_id({delete});"
+            code = renew + end if renews_first else end + renew
+            with self.subTest(code, overlaps=overlaps):
+                caller, phone = self.start(), self.log_in()
+                old = caller.copy()
+                if overlaps:
+                    with self.slow(caller, code):
+                        self.run_page(tab)
+                else:
+                    self.run_page(tab)
+                    self.run_page(code, caller)
+                self.assertEqual([self.session(each) for each in (caller, old, phone, None)],
+                                 [ANA, {}, {}, {}])
+                self.assertEqual(self.users(), ["ana"])
+
     def test_superseded_id_saves_but_sees_nothing_new(self) -> None:
         old = self.start()
         with self.slow(old.copy(), "$_SESSION['upload'] = 1;"):

@@ -96,8 +96,9 @@ final class DeviceCalls
         $own = array_filter($usersReads, fn (Read $read): bool => !$this->request->isLost($read));
         $count = $revoke();
         foreach ($own as $read) {
-            $isLive = $this->records->refresh($read);
-            $read->isRevoked = !$isLive;
+            if (!$this->records->refresh($read)) {
+                $this->request->markRevoked($read);
+            }
         }
         return $count;
     }

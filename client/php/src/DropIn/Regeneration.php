@@ -124,6 +124,14 @@ final class Regeneration
         $this->unissuedId = null;
     }
 
+    /** Lets the response set the new id if it was withheld from this login. */
+    public function issueFor(Read $login): void
+    {
+        if ($login === $this->late) {
+            $this->issue();
+        }
+    }
+
     private function withhold(#[\SensitiveParameter] string $id, Read $late): void
     {
         $this->unissuedId = $id;

@@ -227,10 +227,21 @@ final class RequestState
         return $this->reads[$id] ?? null;
     }
 
-    /** @return array<string, Read> */
+    /** @return list<Read> including those that the request has left because another one had renewed them first */
     public function readsOfUser(string $user): array
     {
-        return array_filter($this->reads, static fn (Read $read): bool => $read->user === $user);
+        $superseded = array_filter($this->lost, static fn (Read $read): bool => $read->link !== null);
+        $reads = [...array_values($this->reads), ...$superseded];
+        return array_values(array_filter($reads, static fn (Read $read): bool => $read->user === $user));
+    }
+
+    /** Records that the request itself has ended a session. Its renewal then yields to no other request's. */
+    public function markRevoked(Read $read): void
+    {
+        $read->isRevoked = true;
+        [$read->link, $read->successor] = [null, null];
+        $this->lost = array_values(array_filter($this->lost, static fn (Read $each): bool => $each !== $read));
+        $this->regeneration?->issueFor($read);
     }
 
     /** Whether the session must be written even if PHP considers its data unchanged. */
