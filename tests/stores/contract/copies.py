@@ -1,6 +1,6 @@
 """The rule "other devices include copies": a copy of the caller's own cookie or bearer token does
-not survive "log out other devices". With a drop-in store, it survives neither that call nor "log out
-everywhere" if the same request has renewed the id before."""
+not survive "log out other devices". With a drop-in store, it survives neither that call nor
+"log out everywhere" if the same request has renewed the id before."""
 
 import contextlib
 import itertools
