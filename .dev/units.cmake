@@ -66,11 +66,18 @@ if(CLOAKROOM_SANITIZE)
   target_compile_options(${server_headers} PRIVATE -O0)
 endif()
 
+# CMake would warn of each target in a build without precompiled headers, such as that of the linter.
+function(cloakroom_reuse_headers target headers)
+  if(NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
+    target_precompile_headers(${target} REUSE_FROM ${headers})
+  endif()
+endfunction()
+
 # cloakroom_library(NAME store|server FILE...) makes a static library, with precompiled headers.
 function(cloakroom_library name part)
   add_library(${name} STATIC ${ARGN})
   target_link_libraries(${name} PUBLIC cloakroom_dependencies)
-  target_precompile_headers(${name} REUSE_FROM ${${part}_headers})
+  cloakroom_reuse_headers(${name} ${${part}_headers})
 endfunction()
 
 # cloakroom_unit(store|server NAME hot|warm|cold PATHS [EXCEPTIONS]) compiles the sources that match
@@ -88,7 +95,7 @@ function(cloakroom_unit part name level paths)
   set(${level}_units ${${level}_units} ${unit} PARENT_SCOPE)
   add_library(${unit} OBJECT ${files})
   target_link_libraries(${unit} PRIVATE cloakroom_dependencies)
-  target_precompile_headers(${unit} REUSE_FROM ${${part}_headers})
+  cloakroom_reuse_headers(${unit} ${${part}_headers})
   target_compile_options(${unit} PRIVATE ${${level}} ${${part}_options} ${profile_options})
 endfunction()
 

@@ -10,7 +10,7 @@ target_compile_options(cloakroom_load_options PRIVATE -fexceptions ${unoptimized
 target_link_libraries(cloakroom_load_options PUBLIC cloakroom_load CLI11::CLI11)
 
 add_executable(cloakroom-bench load/main.cc)
-target_precompile_headers(cloakroom-bench REUSE_FROM cloakroom_headers)
+cloakroom_reuse_headers(cloakroom-bench cloakroom_headers)
 target_link_libraries(cloakroom-bench PRIVATE cloakroom_load cloakroom_load_options)
 
 add_executable(ok_server ok_server.cc)
@@ -20,7 +20,7 @@ add_executable(ok_server ok_server.cc)
 find_package(benchmark REQUIRED)
 function(cloakroom_bench name tiny)
   add_executable(${name} micro/${name}.cc)
-  target_precompile_headers(${name} REUSE_FROM cloakroom_headers)
+  cloakroom_reuse_headers(${name} cloakroom_headers)
   target_link_libraries(${name} PRIVATE cloakroom_server benchmark::benchmark_main ${ARGN})
   if(CLOAKROOM_TESTS)
     add_test(NAME ${name} COMMAND ${name} --benchmark_min_time=0.001 --benchmark_filter=${tiny})

@@ -64,7 +64,7 @@ function(cloakroom_test_program name part)
   add_executable(${name} ${sources})
   target_compile_options(${name} PRIVATE -O0)
   if(NOT part STREQUAL client)  # the library has names that the store has too
-    target_precompile_headers(${name} REUSE_FROM test_headers)
+    cloakroom_reuse_headers(${name} test_headers)
     cloakroom_link_first(${name} cloakroom_store)
   endif()
   target_link_libraries(${name} PRIVATE cloakroom_${part} cloakroom_support GTest::gmock

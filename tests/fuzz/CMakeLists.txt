@@ -3,7 +3,7 @@
 add_custom_target(fuzz_targets)
 function(cloakroom_fuzz name)
   add_executable(${name}_fuzz ${name}_fuzz.cc)
-  target_precompile_headers(${name}_fuzz REUSE_FROM cloakroom_headers)
+  cloakroom_reuse_headers(${name}_fuzz cloakroom_headers)
   target_link_libraries(${name}_fuzz PRIVATE cloakroom_server cloakroom_support)
   target_link_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
   add_dependencies(fuzz_targets ${name}_fuzz)

@@ -76,7 +76,7 @@ Result<void> SaveAdoption(CommandContext& ctx, const PresentedToken& id,
   const std::string_view user = *options.user;
   const opt::ForOtherShards login = AsEarlierLogin(ctx, found->view);
   OtherShards others(ctx, login);
-  const auto admitted = [&]() -> Result<void> {
+  auto admitted = [&]() -> Result<void> {
     TRY_VOID(CheckAuthAt(space, &ns, user, AuthTimeOf(ctx, login), ctx.now, ctx.now));
     return others.AgreeToPut(id.ns, token, user);
   }();

@@ -11,6 +11,7 @@
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
 #include "store/op/session_key.h"
+#include "store/op/session_policy.h"
 #include "store/sessions/value/field_names.h"
 #include "store/sessions/value/session_shape.h"
 #include "store/table/entry.h"
