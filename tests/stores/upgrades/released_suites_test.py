@@ -33,10 +33,13 @@ RENAMES = {
             r'\{"switched_at": (.*?)\}': r'{"take_over": {"since": \1}}'},
 }
 ADVICE = "the error for an unknown command names the version that is needed"
+COPIES = "ending the other devices replaces the caller's id"
+DATABASE = "the warning about a database number describes the binding"
 FALLBACK = "it needs a fallback for a server before 0.7.0"
 LIFETIME = "the default lifetime is longer"
 NAME = "it tests a removed name"
 REFUSAL = "an uncaught refused login gives status 403"
+SECRET = "a login can be sent twice without the option secret"
 VERSIONS = "only a library that puts sessions at risk is checked for its version"
 WORKERS = "it needs a worker before 0.7.0, or code for one"
 # The release's tests that fail on purpose, each with its reason. Empty this at each release.
@@ -45,12 +48,22 @@ DIFFERENCES: dict[str, dict[str, str]] = {
         "errors hold no session id with ioredis 5": ADVICE,
         "errors hold no session id with node-redis 5": ADVICE,
         "login without maxAge uses the policy's idle timeout": LIFETIME,
-        "versions.test.js": VERSIONS,
+        "test/versions.test.js": VERSIONS,
+        **{f"the calls on the page {page}.md do what it says": COPIES
+           for page in ("fastify", "fetch", "hono")},
     },
     "python": {
         "django_requests_test.Failures.test_uncaught_session_limit_error_keeps_the_anonymous_data":
             REFUSAL,
         "core_test.CoreTest.test_lifetime_comes_from_the_policy_without_max_age": LIFETIME,
+        "duplicates_test.CoreTest."
+        "test_logins_are_no_duplicates_with_another_path_or_without_a_secret": SECRET,
+        "footprint_test.AsgiFootprintTest.test_visitors_login_replaces_only_the_browsers_id":
+            SECRET,
+        "impersonation_test.FlaskTest."
+        "test_way_back_from_an_impersonation_of_an_older_worker_ends_with_his_revocation": REFUSAL,
+        "mistakes_test.NamespaceCheckTest."
+        "test_namespace_warning_is_logged_without_the_installed_app": DATABASE,
         "history_test.CoreTest.test_server_that_cannot_explain_is_asked_once": FALLBACK,
         "imports_test.Imports.test_library_that_cannot_work_is_named": VERSIONS,
         "imports_test.Imports.test_old_library_that_works_gets_one_warning": VERSIONS,
@@ -71,7 +84,6 @@ DIFFERENCES: dict[str, dict[str, str]] = {
             REFUSAL,
         **{f"laravel_{name}": "each page stores its URL" for name in (
             "test.Laravel.test_csrf_token_is_stored_only_if_a_page_shows_it",
-            "test.Laravel.test_worker_leaks_no_session_state_between_requests",
             "keys_test.Rotation.test_only_the_first_page_writes",
             "remember_test.RememberMe."
             "test_automatic_login_keeps_the_device_and_is_no_password_check",
@@ -81,6 +93,16 @@ DIFFERENCES: dict[str, dict[str, str]] = {
            "session_regenerate_id(false) leaves no login under the old id, and no late cookie"
            for name in ("late_write_is_dropped_even_after_a_second_session_start",
                         "opening_sessions_by_id_behaves_as_with_phpredis")},
+        "cookie_test.Cookies.test_login_that_is_sent_twice_is_one_device_only_with_a_secret":
+            SECRET,
+        "drop_in_test.DropInTest.test_session_user_is_updated_only_when_the_user_key_changes":
+            "the store records the user of an earlier login",
+        "laravel_remember_test.FrameworkDecides."
+        "test_running_session_gets_the_secret_of_a_dropped_reply": COPIES,
+        "symfony_remember_test.FrameworkDecides.test_ending_other_devices_can_be_sent_twice":
+            COPIES,
+        "prepend_test.Prepend.test_settings_that_are_ignored_are_logged":
+            "the setting database now applies",
         "connection_test.Errors.test_server_errors_contain_no_session_id": ADVICE,
         "connection_test.Fallbacks.test_other_devices_end_on_a_server_without_excepthandle":
             FALLBACK,
@@ -102,6 +124,21 @@ DIFFERENCES: dict[str, dict[str, str]] = {
             "version_0_2_0_refuses_a_converted_session_and_leaves_it_intact")},
     },
     "ruby": {
+        **{f"{suite}#test_{name}": SECRET for suite in ("RackTest", "RailsTest") for name in (
+            "duplicate_logins_need_a_secret_and_leave_each_other_alone_without_one",
+            "session_update_command_is_not_undone_by_a_login_that_is_sent_twice")},
+        **{f"RememberOwnerTest#test_{name}": COPIES for name in (
+            "cookie_of_a_lost_reply_is_sent_for_10_seconds_only",
+            "request_from_before_ending_other_devices_leaves_the_new_cookie",
+            "running_session_gets_the_cookie_of_a_lost_reply")},
+        **{f"RememberOwnerTest#test_{name}": LIFETIME for name in (
+            "database_outage_is_no_rejection", "logout_by_the_cookie_alone_needs_no_memory",
+            "older_cookie_waits_at_the_session_limit",
+            "rejected_cookie_ends_a_timed_out_device_but_no_running_session")},
+        **{f"RememberTest#test_{name}": LIFETIME for name in (
+            "logout_after_the_id_has_timed_out_ends_the_device",
+            "request_without_its_csrf_token_does_not_end_the_device",
+            "resuming_keeps_the_device_and_is_no_password_check")},
         **{f"RackTest#test_{name}": REFUSAL for name in (
             "begin_login_forgets_the_requests_own_revocation",
             "rejected_login_raises_without_an_early_save",
@@ -127,6 +164,8 @@ DIFFERENCES: dict[str, dict[str, str]] = {
     },
     "go": {},
     "java": {
+        "set_up_test.Settings.test_startup_warns_about_missing_permissions_and_ignored_settings":
+            DATABASE,
         "passive_test.Passive.test_older_server_extends_at_the_read_and_rejects_one_command":
             FALLBACK,
         **{f"remember_test.{suite}.test_{name}": FALLBACK for suite in ("Persistent", "Signed")
@@ -200,7 +239,7 @@ class ReleasedSuites(unittest.TestCase):
 
     def test_node(self) -> None:
         self.check("node", ("sh", "-c", "node --test --test-reporter=tap test/*.test.*js"),
-                   r"^ *not ok \d+ - (?:/\S*/)?(.*)")  # A file that cannot load has its path.
+                   r"^ *not ok \d+ - (.*)")
 
     def test_python(self) -> None:
         self.check("python", (PYTHON, *UNITTEST), UNITTEST_FAILURE, PYTHONPATH=".:../../tests/e2e")
