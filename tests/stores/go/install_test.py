@@ -124,9 +124,14 @@ class Install(PageCase):
         client = re.sub(r'"10\.0\.0\.(\d):7379"', r'os.Getenv("NODE\1")', client)
         page = section("go.md").replace('\t"net/http"\n', '\t"net/http"\n\t"os"\n', 1)
         self.follow(re.sub(r"client := .*\n", client, page))
-        with mock.patch.object(self, "check_lifetimes"):  # it looks at a single server
+
+        def block_users() -> None:
+            self.assertEqual(shards.call("SESSION.REVOKE", "shop", "ana", "ALL"), 1)
+            shards.call("SESSION.BLOCK", "shop", "ana")
+
+        # The originals look at a single server.
+        with mock.patch.multiple(self, check_lifetimes=mock.DEFAULT, block_users=block_users):
             self.check_with_curl()
-        self.assertEqual(shards.call("SESSION.REVOKE", "shop", "ana", "ALL"), 1)
 
     def check_drop_in(self, heading: str, imports: str, before: str, login: str) -> None:
         get, set_up, *_ = blocks(section("go.md", heading))
