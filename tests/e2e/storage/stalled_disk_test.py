@@ -185,6 +185,15 @@ class OneServerTest(InFolder):
             self.assertEqual(server.stop(), 0)
 
 
+def settle(*primaries):
+    """Lets new primaries finish their first snapshot, and sync a log segment. A stalled sync would
+    otherwise hold up the next segment, and with it all writes."""
+    for node in primaries:
+        wait_for(lambda: node.info("rdb_bgsave_in_progress") == "0")
+    for user in range(16):  # some of them in each shard
+        primaries[0].insist("SESSION.REVOKE", "settling", user, "ALL")
+
+
 class ClusterTest(ShardsCase):
     def form_preloaded(self):
         nodes = [Node() for _ in range(3)]
@@ -227,6 +236,7 @@ class ClusterTest(ShardsCase):
         primary = primary_of(nodes)
         client = self.connect(next(node for node in nodes if node is not primary))
         tokens = [primary.insist("SESSION.CREATE", "web", user)[1] for user in range(8)]
+        settle(primary)
         with stalled(primary.server, "syncs"):
             for token in tokens:
                 client.send("SESSION.DESTROY", token)
@@ -245,6 +255,7 @@ class ClusterTest(ShardsCase):
         wait_for(lambda: all(is_level(node, 2) for node in nodes))
         client, other = self.connect(nodes[0]), self.connect(nodes[0])
         tokens = [nodes[0].insist("SESSION.CREATE", "web", user)[1] for user in range(30)]
+        settle(*nodes)
         with stalled(nodes[0].server, "syncs"), stalled(nodes[1].server, "syncs"):
             for user, token in enumerate(tokens):
                 client.send(*(["SESSION.DESTROY", token], ["SESSION.SET", token, "LOGOUT"],
@@ -273,6 +284,7 @@ class ClusterTest(ShardsCase):
         visitors = (first.insist("SESSION.ANON", "web")[1] for _ in range(64))
         visitor = next(token for token in visitors if not is_at_home(token))
         client = self.connect(first)
+        settle(first, home)
         with stalled(home.server, "syncs"):
             client.send("SESSION.ROTATE", visitor, "USER", user)
             wait_for(lambda: first.call("SESSION.GET", device) is None)
