@@ -126,7 +126,7 @@ foreach(app express:node fastify:node hono:node django:python flask:python fasta
   string(REGEX MATCH "(.*):(.*)" _ ${app})
   cloakroom_store_test(stores_${CMAKE_MATCH_1} ${CMAKE_MATCH_2} stores/run.py ${CMAKE_MATCH_1})
 endforeach()
-cloakroom_label("stores_express;stores_django;stores_laravel;stores_rack;stores_spring" basic)
+cloakroom_label("stores_express;stores_django;stores_laravel" basic)
 cloakroom_label(stores_recipe FOR tests/stores/contract)  # it checks the stores' declarations
 foreach(app express:node fastify:node django:python flask:python laravel:php symfony:php rails:ruby
         spring:java go:go)

@@ -263,7 +263,7 @@ class DevTest(unittest.TestCase):
         self.assertEqual({line.split()[2] for run in runs for line in run.lines
                           if line.startswith("cmake --build")}, {"build/planted", "build/asan"})
         ran = {test for run in runs for test in run.tests}
-        stores = {f"stores_{name}" for name in ("express", "django", "laravel", "rack", "spring")}
+        stores = {f"stores_{name}" for name in ("express", "django", "laravel")}
         self.assertLessEqual(self.quick.tests | stores | {"package_go"}, ran)
         self.assertEqual(sum("store/wal" in run.tests for run in runs), 1)
 
