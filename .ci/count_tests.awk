@@ -8,6 +8,7 @@ function note(test, cases) {
 }
 
 /% tests passed, [0-9]+ tests failed out of/ { counted = 1; passed += $NF - $4; failed += $4 }
+/% tests passed out of [0-9]+$/ { counted = 1; passed += $NF }
 /^tests\/users: [0-9]+ passed,/ { counted = 1; passed += $2; failed += $4; skipped += $6 }
 /^\t *[0-9]+ - .* \(Skipped\)/ { passed--; skipped++; note($3, "all") }
 /^skipped [0-9]+ of [0-9]+ cases/ { passed -= $2 >= $4; skipped += $2; note($7, $2) }

@@ -77,7 +77,7 @@ need_cmake() {
   PATH=$PWD/build/cmake/bin:$PATH
   cmake -P /dev/stdin <<<'cmake_minimum_required(VERSION 4.4)' >/dev/null 2>&1 && return
   say "Installing CMake 4.4 in build/cmake"
-  need python3-venv && python3 -m venv --clear build/cmake &&
+  need python3-venv && command -v python3 >/dev/null && python3 -m venv --clear build/cmake &&
     build/cmake/bin/pip install --quiet --disable-pip-version-check 'cmake==4.4.*' >&2 && hash -r
 }
 

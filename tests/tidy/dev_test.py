@@ -268,7 +268,7 @@ class DevTest(unittest.TestCase):
         self.assertEqual(sum("store/wal" in run.tests for run in runs), 1)
 
     def test_all_runs_every_test(self):
-        known = subprocess.check_output(["grep", "-rhoP", r"^add_test\((\[=\[)?\K[\w/]+",
+        known = subprocess.check_output(["grep", "-rhoP", r'^add_test\("\K[\w/]+',
                                          "--include=CTestTestfile.cmake", BUILD], text=True)
         self.assertEqual(self.all.tests, set(known.split()))
 
