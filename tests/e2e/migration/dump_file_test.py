@@ -225,7 +225,7 @@ class DumpTest(InFolder):
         client.call("SET", "a", "1")
         self.server.stop()
         folders = [self.folder, self.folder + "/appendonlydir"]
-        others = [self.folder + "/cloakroom.lock", self.folder + "/clock"]
+        others = [f"{self.folder}/{name}" for name in ("cloakroom.lock", "clock", "newest-state")]
         for path in folders + self.images() + self.wal_files() + others:
             os.chmod(path, 0o555)
         user = 65534 if os.geteuid() == 0 else None  # whom modes do bind

@@ -131,7 +131,7 @@ class DemoTest(unittest.TestCase):
         desk.follow("Account")
         first, second = desk.texts("#devices li")
         self.assertRegex(first, "Chrome on Linux this device 127.0.0.1")
-        self.assertRegex(second, "Firefox Mobile on Android 127.0.0.1")
+        self.assertRegex(second, "Firefox on Android 127.0.0.1")
         desk.shoot("site-devices")
         desk.follow("Log out", "Android")
         self.assertEqual(len(desk.texts("#devices li")), 1)
