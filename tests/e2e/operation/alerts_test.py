@@ -54,9 +54,9 @@ class Alerts(AdminCase):
         limit(server, SMALL_FILES)
         self.assertRaises(ReplyError, client.call, "SAVE")
         client.send("SET", "unwritten", 1)
-        healthy = {"cloakroom_last_image_ok": 1, "cloakroom_log_ok": 1, "cloakroom_disk_full": 0,
-                   "cloakroom_ready": 1}
+        healthy = {"cloakroom_last_image_ok": 1, "cloakroom_log_ok": 1, "cloakroom_disk_full": 0}
         wait_for(lambda: healthy.items().isdisjoint(self.metrics(port).items()))
+        self.assertEqual(self.metrics(port)["cloakroom_ready"], 1)  # It still serves logouts.
         limit(server, ANY_FILES)
         wait_for(lambda: healthy.items() <= self.metrics(port).items())
 
