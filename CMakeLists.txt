@@ -47,7 +47,10 @@ add_compile_options(-fsigned-char -ffp-contract=off)
 # more, which must not keep anybody from building.
 if(CLOAKROOM_PLANTED AND CMAKE_CXX_COMPILER_ID STREQUAL GNU
    AND CMAKE_CXX_COMPILER_VERSION MATCHES "^16\\.")
-  add_compile_options(-Werror -Wno-cpp)  # Debian's Abseil includes <ciso646>, which warns
+  add_compile_options(-Werror)
+endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+  add_compile_options(-Wno-cpp)  # Debian's Abseil includes <ciso646>, which warns
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   # g++ would clear and copy structs of a few hundred bytes with `rep`, which is slow to start.
