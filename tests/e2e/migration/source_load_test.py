@@ -1,7 +1,6 @@
 """`copy-in` does not make the source evict keys, and stops if the source starts to."""
 
 import contextlib
-import itertools
 import os
 import threading
 import typing
@@ -115,16 +114,16 @@ class SourceLoadTest(unittest.TestCase):
     @slow
     def test_usual_evictions_do_not_stop_the_copy(self) -> None:
         began = threading.Event()
-        polls = itertools.count()
+        evicted = 0
 
         def evicting(words: list[bytes], reply: typing.Any) -> typing.Any:
             """Reports many evictions at each INFO before the copy, and one at each later INFO."""
+            nonlocal evicted
             if words[0] == b"SCAN":
                 began.set()
             if words[0] != b"INFO":
                 return reply
-            count = next(polls)
-            evicted = 30_000 + count if began.is_set() else 10_000 * min(count, 3)
+            evicted += 1 if began.is_set() else 10_000
             return reply.replace(b"evicted_keys:0", b"evicted_keys:%d" % evicted)
         cache = self.enterContext(AlteredSource(self.redis.port, evicting))
         Copy(self, self.target.port, url_of(cache), "--scan").ends(0, "Finished: all 100 keys")
