@@ -123,8 +123,10 @@ std::vector<MissingValue> FindMissingValues(const CLI::App& app) {
     for (const std::string& value : option->results()) {
       const std::string_view secret = option->check_lname("pass") ? "" : SecretOptionIn(value);
       const std::string next = value.substr(0, value.find('='));
-      // The password is attached, or it would become the name of the tool's command.
-      const bool shows_password = secret == next && (next != value || app.get_prefix_command());
+      // Before the command, only an account's name may begin like such an option.
+      const bool is_account = option->check_lname("user") && value != secret;
+      const bool shows_password =
+          (secret == next && next != value) || (app.get_prefix_command() && !is_account);
       if (!secret.empty())
         found.push_back({name, std::string(secret), shows_password});
       else if (value.starts_with('-') && app.get_option_no_throw(next) != nullptr)

@@ -149,6 +149,7 @@ class MissingValues(FileCase):
                            ("sessions revoke shop ana --reason --dry-run", "option --dry-run"),
                            ("-n --pass=hunter2 PING", "option --pass"),
                            ("-n -ahunter2 PING", "option -a"),
+                           ("--tls --cacert -ahunter2 PING", "option -a"),
                            ("--tls --cacert --url=redis://:hunter2@localhost PING", "option --url"),
                            ("--user -a -xhunter2 PING", "option -a"),
                            ("copy-in --sample redis://:hunter2@localhost", "variable empty"),
