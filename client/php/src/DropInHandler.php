@@ -48,6 +48,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     private bool $unlocksAtShutdown = false;
     /** @var array<string, StoreException> The errors of validateId() by session id, which read() then throws. */
     private array $failure = [];
+    private AfterDestructors $beforeOutput;
     private AfterDestructors $lastWrite;
     private bool $awaitsLastWrite = false;
     private ?Passive $passive = null;
@@ -377,16 +378,32 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         }
     }
 
-    /** Lets a page answer a refused login with status 403. Only an anonymous session needs that. */
+    /** Lets a page answer a refused login with status 403. */
     private function expectLogin(RequestState $request, #[\SensitiveParameter] string $id): void
     {
-        if ($request->readOf($id)?->user !== '' || $this->records->user === null || PHP_SAPI === 'cli') {
+        if ($this->records->user === null || PHP_SAPI === 'cli') {
             return;
         }
-        $request->earlyLogin ??= new EarlyLogin($request, $this->records);
-        if ($request->regeneration !== null && self::isRegenerating(extraFrames: 1)) {
-            $request->earlyLogin->afterNewId($id);
+        $this->beforeOutput ??= new AfterDestructors($this->storeLoginBeforeOutput(...));
+        if ($request->regeneration !== null && self::isRegenerating(extraFrames: 1) && $request->lacksUser($id)) {
+            $this->earlyLogin()->afterNewId($id);
         }
+    }
+
+    private function storeLoginBeforeOutput(): void
+    {
+        if (session_status() !== PHP_SESSION_ACTIVE || headers_sent() || $this->request === null) {
+            return;
+        }
+        $id = $this->request->resolve(session_id());
+        if ($this->request->lacksUser($id)) {
+            $this->earlyLogin()->atEnd($id);
+        }
+    }
+
+    private function earlyLogin(): EarlyLogin
+    {
+        return $this->request->earlyLogin ??= new EarlyLogin($this->request, $this->records);
     }
 
     private function regeneration(): Regeneration
@@ -460,15 +477,16 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /**
      * Releases the lock and throws, because PHP does not call close() after an exception in the handler.
      *
-     * Unlike SessionHandler, this leaves the response to PHP, except for a refused login that no code can catch.
+     * Unlike SessionHandler, this leaves the response to PHP, except for a login that is refused at shutdown.
      */
     private function fail(#[\SensitiveParameter] string $id, \Throwable $error): never
     {
         if ($this->lock?->id === $id) {
             $this->releaseLock();
         }
-        if (Refusal::is($error) && Caller::find() === Caller::Shutdown) {
-            Refusal::replacePage();
+        $losesLogin = Refusal::is($error) || $this->request?->earlyLogin?->isRefusedRenewal($id);
+        if ($losesLogin && Caller::find() === Caller::Shutdown) {
+            EarlyLogin::failPage($error);
         }
         throw $error;
     }

@@ -71,12 +71,14 @@ class RenewalTest(Pages):
 
     def test_ending_the_other_devices_withdraws_the_grace_period(self) -> None:
         renew = "session_regenerate_id(false);"
-        for code in (renew, renew * 2, renew + "session_commit(); session_start();",
+        for code in ("", renew, renew * 2, renew + "session_commit(); session_start();",
                      renew + "session_regenerate_id(true);"):
             with self.subTest(code):
                 older = self.start()
                 self.run_page(renew)
                 old = self.browser.copy()
+                if not code:    # An earlier request has renewed the id.
+                    self.run_page(renew)
                 with self.slow(old.copy(), "$_SESSION['cart'] = 'stolen';"):
                     self.run_page(code + "$store->endOtherDevices();")
                 self.assertEqual([self.session(older), self.session(old), self.session()],

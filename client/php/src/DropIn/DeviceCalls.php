@@ -62,7 +62,9 @@ final class DeviceCalls
             // An impersonated session is none of the customer's devices.
             return $this->revoke($user, ['ALL'], $reason);
         }
-        $this->request->endCopies();
+        // No copy of the request's cookie may outlive a renewal, whether that is past or yet to come.
+        $this->request->endsOldId = true;
+        $this->records->renewals()->endPredecessor($id);
         return $this->endSessions($user, function () use ($user, $id, $reason): int {
             $read = $this->request->readOf($id);
             $current = $read->successor ?? $read;

@@ -4,8 +4,9 @@ declare(strict_types=1);
 
 namespace Cloakroom\DropIn;
 
-use Cloakroom\Native\AfterDestructors;
+use Cloakroom\Native\Cookie;
 use Cloakroom\Native\Refusal;
+use Cloakroom\Native\Request;
 use Cloakroom\StoreException;
 
 /**
@@ -21,7 +22,6 @@ final class EarlyLogin
     /** The id of the session that this has created last, whose fields PHP's write must replace. */
     public ?string $createdId = null;
 
-    private AfterDestructors $atEnd;
     /** @var array{string, string}|null The id and the user that were sent, until PHP writes that session. */
     private ?array $sent = null;
     /** The error of a server that does not understand the command. PHP's write throws it, and sends nothing. */
@@ -29,18 +29,23 @@ final class EarlyLogin
 
     public function __construct(private readonly RequestState $request, private readonly Records $records)
     {
-        $this->atEnd = new AfterDestructors(function (): void {
-            if (session_status() === PHP_SESSION_ACTIVE && $this->isRefused(session_id())) {
-                Refusal::replacePage();
-            }
-        });
     }
 
     /** After a refusal, this holds the output back. The page may yet close the session, and catch the error. */
     public function afterNewId(#[\SensitiveParameter] string $id): void
     {
-        if ($this->isRefused($id)) {
+        if ($this->isRefusedRenewal($id) || $this->isRefused($id)) {
             ob_start();
+        }
+    }
+
+    /** Stores the login at the end of the script, and replaces the page if that fails. */
+    public function atEnd(#[\SensitiveParameter] string $id): void
+    {
+        if ($this->replacesUser($id) || $this->isRefusedRenewal($id)) {
+            self::closeSession();
+        } elseif ($this->isRefused($id)) {
+            Refusal::replacePage();
         }
     }
 
@@ -55,14 +60,47 @@ final class EarlyLogin
         if ($id === null) {
             return;
         }
-        if ($text === null || Fields::isOpaque(Fields::ofText($text)) || $this->request->unsavedUser($id) !== $user) {
+        $isReadable = $text !== null && !Fields::isOpaque(Fields::ofText($text));
+        if (!$isReadable || $this->request->saves()->unsavedUser($id) !== $user) {
             $this->records->destroy($id);
+        }
+    }
+
+    /** Lets the response tell that its login was not stored. The browser keeps its id, which may still be valid. */
+    public static function failPage(\Throwable $error): void
+    {
+        (new Cookie())->withdraw();
+        Refusal::is($error) ? Refusal::replacePage() : Request::fail();
+    }
+
+    private function replacesUser(#[\SensitiveParameter] string $id): bool
+    {
+        $read = $this->request->readOf($id);
+        return $read->user !== '' && (new Owner($this->records, $read))->of($_SESSION)[0] !== $read->user;
+    }
+
+    /** Whether the server has refused to continue the login under its new id, as at full memory. */
+    public function isRefusedRenewal(#[\SensitiveParameter] string $id): bool
+    {
+        $login = $this->request->login;
+        return $login !== null && !$this->request->hasLost($login) && $this->request->readOf($id)?->handle === null
+            && (new Owner($this->records, $login))->of($_SESSION)[0] === $login->user;
+    }
+
+    /** Has PHP write the session now. No part of such a save could be sent ahead, and taken back. */
+    private static function closeSession(): void
+    {
+        try {
+            session_write_close();
+        } catch (StoreException $e) {
+            self::failPage($e);
+            throw $e;
         }
     }
 
     private function isRefused(#[\SensitiveParameter] string $id): bool
     {
-        $user = headers_sent() ? '' : $this->request->unsavedUser($id);
+        $user = headers_sent() ? '' : $this->request->saves()->unsavedUser($id);
         if ($user === '' || $this->sent === [$id, $user] || $this->failure !== null) {
             return false;
         }
@@ -71,12 +109,12 @@ final class EarlyLogin
         $creates = $this->request->readOf($id)->handle === null;
         [$this->sent, $this->createdId] = $creates ? [[$id, $user], $id] : [null, null];
         try {
-            $this->request->saveUser($id, $user, $creates ? self::plainFields() : []);
+            $this->request->saves()->saveUser($id, $user, $creates ? self::plainFields() : []);
             return false;
         } catch (StoreException $e) {
             $this->sent = $e->isLostReply() ? $this->sent : null;
             $this->failure = $e->is('ERR') ? $e : null;
-            return $this->request->refusesLogin($e, $user);
+            return $this->request->saves()->refusesLogin($e, $user);
         }
     }
 

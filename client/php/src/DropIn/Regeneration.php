@@ -73,13 +73,14 @@ final class Regeneration
         [$this->switching, $this->kept, $this->hasDeleted] = [null, null, false];
         $request = $this->request;
         $old = $request->login;
-        if ($old === null || ($switching !== null && $request->move($switching, $id))) {
+        $newId = new NewId($request, $this->records);
+        if ($old === null || ($switching !== null && $newId->move($switching, $id))) {
             return;
         }
         if ($kept !== null) {
-            $request->supersede($id);
+            $newId->supersede($id);
         } elseif ($request->hasDestroyedLogin()) {
-            $copy = $request->copyLogin($id);
+            $copy = $newId->copyLogin($id);
             if ($copy !== null && $hasDeleted) {
                 $this->records->renewals()->linkDestroyed($old, $copy);
             }

@@ -15,6 +15,7 @@ use Cloakroom\StoreException;
  *
  * - After session_regenerate_id(false), the old id is *superseded*: an anonymous session with the earlier data and a
  *   Link. It counts as logged in for as long as the new session is, and never sees what that has gained.
+ *   A second Link, which is stored apart, leads back from the new id, so that endOtherDevices() can end the old one.
  * - After session_regenerate_id(true), the old id has no session. Its Link is stored apart, and serves only a logout.
  */
 final class Renewals
@@ -29,8 +30,13 @@ final class Renewals
      * Supersedes a session before the new one is stored, so that the session limit never counts both. Returns the
      * record for finish(), or null if the session has ended or been renewed, or if the server has no room.
      */
-    public function begin(Read $old): ?Read
+    public function begin(Read $old, #[\SensitiveParameter] string $newId): ?Read
     {
+        // The link back comes first, because a full server refuses it, but would still end the old login.
+        $back = new Link($old->user, $old->handle, newId: $old->id);
+        if ($this->save(self::idOfBackLink($newId), $back->option($newId)) === null) {
+            return null;
+        }
         $this->records->oldKeys?->delete($old->id);
         $link = new Link($old->user, $old->handle, $this->updatedIn($old));
         $handle = $this->save($old->id, ['IFHANDLE', $old->handle, 'LOGOUT', ...$link->option($old->id)]);
@@ -134,6 +140,15 @@ final class Renewals
         }
     }
 
+    /** Ends the grace period of the id that `$id` has replaced. The links of still earlier ids lead through that. */
+    public function endPredecessor(#[\SensitiveParameter] string $id): void
+    {
+        $back = $this->records->fetch(self::idOfBackLink($id), key: $id)->link;
+        if ($back !== null && $this->records->fetch($back->newId)->link?->oldHandle === $back->oldHandle) {
+            $this->records->destroy($back->newId);
+        }
+    }
+
     /** @return list<string|int> the fields that updates have set or removed since a session began */
     private function updatedIn(Read $session): array
     {
@@ -165,5 +180,10 @@ final class Renewals
     private static function idOfLink(#[\SensitiveParameter] string $id): string
     {
         return 'link ' . hash('sha256', "link $id");
+    }
+
+    private static function idOfBackLink(#[\SensitiveParameter] string $id): string
+    {
+        return 'back ' . hash('sha256', "back $id");
     }
 }

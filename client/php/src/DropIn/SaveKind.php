@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\DropIn;
 
-/** @internal What a save means for the stored session. RequestState::classifySave() decides it. */
+/** @internal What a save means for the stored session. Saves::classifySave() decides it. */
 enum SaveKind
 {
     /** The read has found no session, and the data has no user. */
