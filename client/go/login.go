@@ -224,10 +224,7 @@ func (s *Session) joinDuplicate(ctx context.Context, user, derivedID string) err
 	}
 
 	if s.handleOf(user) != duplicate.handle {
-		// This request may have checked the old password before a revocation, and the duplicate the
-		// new one after it. This PUT writes no data, but the server checks its AUTHAGE.
-		_, err := m.call(ctx, "SESSION.PUT", m.namespace, derivedID, user, "XX", s.authAgeOption(user))
-		if err != nil {
+		if err := s.failIfRevoked(ctx, user, derivedID); err != nil {
 			return err
 		}
 	}
@@ -236,6 +233,29 @@ func (s *Session) joinDuplicate(ctx context.Context, user, derivedID string) err
 	s.storedSession = duplicate
 	s.adoptID(derivedID)
 	return nil
+}
+
+// failIfRevoked returns ErrRevoked if this request may have checked the old password before a
+// revocation, and its duplicate the new one after it. A revocation that has followed the duplicate's
+// login, and has spared it, is the form's own. A PUT without data only has the server check its time.
+func (s *Session) failIfRevoked(ctx context.Context, user, derivedID string) error {
+	m := s.manager
+	details, err := m.call(ctx, "SESSION.GET", derivedID, "NODATA", "NOTOUCH", "NS", m.namespace)
+	if err != nil {
+		return err
+	}
+	if details == nil {
+		return ErrNoSession
+	}
+	_, err = m.call(ctx, "SESSION.PUT", m.namespace, derivedID, user, "XX", "AUTHAT", asMap(details)["auth_at"])
+	if errors.Is(err, ErrRevoked) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	_, err = m.call(ctx, "SESSION.PUT", m.namespace, derivedID, user, "XX", s.authAgeOption(user))
+	return err
 }
 
 // previousKind tells what session a request has when its login must begin a new one.

@@ -26,7 +26,6 @@ from ._issuer import Issuer
 from ._lifetimes import SLACK_S, limits, time_left
 from ._presented import presented_tokens
 from ._previous import PreviousSession
-from ._redis_py import NO_PERMISSION
 from ._replies import USER_LABEL, device, named, page, text
 from ._request_cookie import CookieUse, RequestCookie
 from ._send import Command, send
@@ -43,7 +42,6 @@ class _Duplicate(NamedTuple):
 
     token: str
     handle: str
-    deadline: int
     auth_at: int
 
 
@@ -312,7 +310,7 @@ class Login(Issuer):
             return None
         if not found:
             return None
-        return _Duplicate(token, text(found["handle"]), found["deadline"], found["auth_at"])
+        return _Duplicate(token, text(found["handle"]), found["auth_at"])
 
     def _join_duplicate(self, duplicate: _Duplicate, user: str, new: Snapshot) -> Plan[None]:
         """Merges this request's changes into the duplicate's session, and takes the same token. So
@@ -323,7 +321,7 @@ class Login(Issuer):
         seen_version = self.seen_version if is_same_session else _FIRST_VERSION
         # A login that this request has read, and that lives on, has outlasted any revocation.
         has_read_login = is_same_session and self.user
-        if not has_read_login:
+        if not has_read_login and not (yield from self._has_missed_login()):
             yield from self._require_no_revocation(duplicate, user)
         # A late page may have started a session of its own, as with a `cycle_key`. What it has
         # saved there is missing from the duplicate's session, so all of its fields are changes.
@@ -342,22 +340,32 @@ class Login(Issuer):
         yield from self._end_previous_session(previous)
         yield from self._fit_lifetime()
 
+    def _has_missed_login(self) -> Plan[bool]:
+        """Whether the duplicate has rotated a user's session before this request could read it.
+        A visitor's login would have left a marker, and a new session a placeholder."""
+        if self._has_read_cookie_session or self.bearer is not None:
+            return False
+        cookie = self._followed_cookie()
+        assert cookie is not None
+        try:
+            yield from self.store.peek(cookie.ids[0], "NODATA")
+        except Replaced:
+            return not (yield from _login_marker.exists(self.store, cookie.ids[0]))
+        return False
+
     def _require_no_revocation(self, duplicate: _Duplicate, user: str) -> Plan[None]:
         """Raises Revoked if the user was logged out everywhere after this request began.
 
         This request checks the old password. Then the password is reset, and then a duplicate logs
-        in with the new one. This request must not join it. If this request began no earlier than
-        the duplicate, the server's check of that login covers both.
+        in with the new one. This request must not join it. A revocation that has followed the
+        duplicate's login, and has spared it, is the form's own.
         """
-        with contextlib.suppress(*NO_PERMISSION):
-            ms_left = yield from self.store.on("TOUCH", duplicate.token)
-            server_now = duplicate.deadline - ms_left
-            age = self.context.age(self.store.namespace, user)
-            began_at = self.auth_at or server_now - age.milliseconds()
-            if began_at >= duplicate.auth_at:
-                return
         put = functools.partial(send, "SESSION.PUT", self.store.namespace, duplicate.token, user,
                                 "XX")
+        try:
+            yield from put("AUTHAT", duplicate.auth_at)
+        except Revoked:
+            return
         yield from self._unless_revoked(user, put)
 
     # Starting a new session. If its command fails, the current session stays.

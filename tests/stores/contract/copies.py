@@ -4,6 +4,7 @@ not survive "log out other devices". With a drop-in store, it survives neither t
 
 import contextlib
 import itertools
+import time
 
 from apps import NAMESPACE, App
 from tap import RESET
@@ -15,6 +16,7 @@ REFUSALS = (b"OOM command not allowed when used memory > 'maxmemory'.",
             b"MISCONF Errors writing to the log: No space left on device",
             b"QUOTA The namespace has reached its max-memory", b"TOOBIG 1024")
 FORMS = list(itertools.product(("/reauth", "/login"), ("before", "after")))
+AGE_MARGIN_S = 0.05  # The server orders logins and revocations only if they lie this far apart.
 FIELDS = {"user": "ana", "key": "factor", "value": "1"}
 
 
@@ -112,6 +114,25 @@ class Copies(StoreCase):
             with self.subTest(path, moment=moment):
                 self.setUp()
                 self.check_form(path, moment)
+
+    @not_for("recipe", "php", "symfony")  # There the same user's login goes unnoticed.
+    def test_second_form_may_read_its_session_after_the_first_has_finished(self) -> None:
+        """A lazy session is read only after the password check, which takes a while."""
+        cases = (self.visitor, "after"), (self.logged_in, "before"), (self.logged_in, "after")
+        # Rails's CSRF check, which its test site leaves out, reads a user's session at once.
+        for start, moment in cases[:1] if self.folder.name == "rails" else cases:
+            with self.subTest(start.__name__, moment=moment):
+                self.setUp()
+                first = start()
+                second, form = first.copy(), {"user": "ana", "others": moment}
+                with contextlib.ExitStack() as first_form:
+                    first_form.enter_context(first.slow("/login", "early", **form))
+                    time.sleep(AGE_MARGIN_S)
+                    with second.slow("/login", "early", **form) as status:
+                        time.sleep(AGE_MARGIN_S)
+                        first_form.close()
+                self.assertEqual([status, first.user, second.user, len(self.devices())],
+                                 [[200], "ana", "ana", 1])
 
     def test_id_stays_if_the_server_refuses_a_new_one(self) -> None:
         for error in REFUSALS:

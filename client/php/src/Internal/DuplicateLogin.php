@@ -4,6 +4,8 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
+use Cloakroom\StoreException;
+
 /**
  * @internal Upholds the rule "a form can be sent twice": either response logs the browser in, as one device.
  *
@@ -59,12 +61,28 @@ final class DuplicateLogin
         }
         // This request may have checked the old password, after which Ana reset it and logged in with the new one.
         // Joining her session would then bypass the revocation. So if this request began before the first login, the
-        // server must check for one. Without FIELDS, the command keeps the data.
+        // server must check for one.
         if ($session->user === '' && $session->start->age($user) > $replacedAgo) {
-            $site->callAsLogin(['SESSION.PUT', $site->namespace, $first->id, $user, 'XX'], $user, $session->start);
+            $this->failIfRevoked($first);
         }
         $session->creation()->join($first, $data, $session->record);
         return true;
+    }
+
+    /** A revocation that has followed the first login, and has spared it, is the form's own, and refuses nothing. */
+    private function failIfRevoked(Session $first): void
+    {
+        $site = $this->session->site;
+        $details = Connection::map($site->call('GET', $first->id, ['NODATA', 'NOTOUCH']) ?? []);
+        // Without FIELDS, the command keeps the data.
+        $check = ['SESSION.PUT', $site->namespace, $first->id, $first->user, 'XX'];
+        try {
+            $site->callAsLogin($check, $first->user, $details['auth_at'] ?? null);
+        } catch (StoreException $e) {
+            $e->throwUnless('REVOKED');
+            return;
+        }
+        $site->callAsLogin($check, $first->user, $this->session->start);
     }
 
     private static function mayExist(Session $session, string $user): bool

@@ -39,7 +39,17 @@ module Cloakroom
       def already_existed? = @already_existed
 
       # Records a further password check, and keeps the data. Raises NoSession if the user was revoked after +began+.
-      def confirm_login(began) = @connection.insist("SESSION.PUT", @client.namespace, token, user, "XX", began: began)
+      # A revocation that has followed the session's own login, and has spared it, does not count.
+      def confirm_login(began)
+        check = ["SESSION.PUT", @client.namespace, token, user, "XX"]
+        logged_in_at = authenticated_at
+        begin
+          @connection.insist(*check, "AUTHAT", AuthAge.milliseconds(logged_in_at)) if logged_in_at
+        rescue NoSession => e
+          return if e.revoked?
+        end
+        @connection.insist(*check, began: began)
+      end
 
       # Makes +fields+ the ones from which later writes take their difference.
       def assume_fields(fields)
