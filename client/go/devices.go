@@ -134,29 +134,39 @@ func (s *Store) EndOtherDevices(ctx context.Context, user string) (int, error) {
 	if err != nil {
 		return count, err
 	}
-	return count, s.checkLoginIsKnown(ctx)
+	return count, s.checkLoginIsKnown(ctx, anyField)
 }
 
 // EndAllDevices logs the user out everywhere, and returns the number of devices. It also refuses
 // the logins that other requests have begun. The calling request can still log the user in.
 //
-// A visitor's request may name a user, as for a password reset. If the user is "", or a drop-in store
-// has no UserKey, the call returns [ErrNoLogin] as [Store.EndOtherDevices] does.
+// A visitor's request may name a user, as for a password reset. The call returns [ErrNoLogin] as
+// [Store.EndOtherDevices] does if the user is "", or a drop-in store has no UserKey. It also does if it
+// has ended nothing, the store has never seen a login, and the request's session has the user as a value.
 func (s *Store) EndAllDevices(ctx context.Context, user string) (int, error) {
 	count, err := s.revoke(ctx, revocation{user: user, scope: allDevices}, "logged out everywhere")
-	if err != nil || (user != "" && !s.knowsNoUsers) {
+	switch {
+	case err != nil:
 		return count, err
+	case user == "" || s.knowsNoUsers:
+		return count, s.checkLoginIsKnown(ctx, anyField)
+	case count == 0 && !s.hasSeenUser.Load():
+		asJSON, _ := encodeJSON("", user)
+		return 0, s.checkLoginIsKnown(ctx, func(field string) bool { return field == user || field == asJSON })
+	default:
+		return count, nil
 	}
-	return count, s.checkLoginIsKnown(ctx)
 }
+
+func anyField(string) bool { return true }
 
 // checkLoginIsKnown returns ErrNoLogin if a revocation may have missed the request's own login, and
 // with it those of the other devices.
-func (s *Store) checkLoginIsKnown(ctx context.Context) error {
+func (s *Store) checkLoginIsKnown(ctx context.Context, mayNameUser func(field string) bool) error {
 	request := s.requestOf(ctx)
 	request.state().mu.Lock()
 	defer request.state().mu.Unlock()
-	mayHideLogin, err := request.mayHideLogin(ctx)
+	mayHideLogin, err := request.mayHideLogin(ctx, mayNameUser)
 	if err == nil && mayHideLogin {
 		return ErrNoLogin
 	}

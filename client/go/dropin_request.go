@@ -2,6 +2,7 @@ package cloakroom
 
 import (
 	"context"
+	"maps"
 	"slices"
 )
 
@@ -107,7 +108,7 @@ func (d *DropIn[K]) read(ctx context.Context, id string) (storedSession, error) 
 		return storedSession{}, nil
 	}
 	items := splitJoined(reply)
-	return storedSession{
+	return d.noteRead(storedSession{
 		id:      id,
 		user:    items[loadedUser],
 		handle:  items[loadedHandle],
@@ -115,7 +116,7 @@ func (d *DropIn[K]) read(ctx context.Context, id string) (storedSession, error) 
 		fields:  fieldsOf(items[loadedFields:]),
 
 		isExtensionDue: items[loadedQuiet] == "0",
-	}, nil
+	}), nil
 }
 
 // refresh finds out what has happened to a session since the request read it: whether something
@@ -225,11 +226,12 @@ func (r *dropInRequest[K]) handleOf(user string) string {
 }
 
 // mayHideLogin implements [activeRequest].
-func (r *dropInRequest[K]) mayHideLogin(ctx context.Context) (bool, error) {
+func (r *dropInRequest[K]) mayHideLogin(ctx context.Context, mayNameUser func(string) bool) (bool, error) {
 	// With gorilla/sessions, a request may have several sessions, of which one holds the login.
 	login := r.find(func(session *storedSession) bool { return session.user != "" })
 	session := r.find(func(session *storedSession) bool {
-		return len(session.fields.with(Fields{r.store.format.OwnKey: ""})) > 0
+		values := session.fields.with(Fields{r.store.format.OwnKey: ""})
+		return slices.ContainsFunc(slices.Collect(maps.Values(values)), mayNameUser)
 	})
 	if login != nil || session == nil {
 		return false, nil

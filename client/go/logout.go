@@ -114,13 +114,13 @@ func (s *Session) handleOf(user string) string {
 }
 
 // mayHideLogin implements [activeRequest].
-func (s *Session) mayHideLogin(ctx context.Context) (bool, error) {
+func (s *Session) mayHideLogin(ctx context.Context, mayNameUser func(string) bool) (bool, error) {
 	if s.id == "" || s.user != "" {
 		return false, nil
 	}
 	found, err := s.manager.peek(ctx, s.id)
-	for name := range found.session.fields {
-		if !isPrivate(name) {
+	for name, field := range found.session.fields {
+		if !isPrivate(name) && mayNameUser(field) {
 			return found.status == idCurrent && found.session.user == "", err
 		}
 	}

@@ -27,6 +27,15 @@ type Store struct {
 	knowsNoUsers bool
 
 	explainDeniedAt atomic.Pointer[time.Time] // when the account was last refused SESSION.EXPLAIN
+	hasSeenUser     atomic.Bool               // whether it has read a user's session, so the site records logins
+}
+
+// noteRead records what a session that has been read tells about the site.
+func (s *Store) noteRead(session storedSession) storedSession {
+	if session.user != "" && !s.hasSeenUser.Load() {
+		s.hasSeenUser.Store(true)
+	}
+	return session
 }
 
 // mustBeValid panics if a required option is missing.
@@ -93,8 +102,9 @@ type activeRequest interface {
 	state() *requestState
 	// handleOf returns the handle of the request's session if that is the user's, or else "".
 	handleOf(user string) string
-	// mayHideLogin reports whether the request's stored session still exists, with values but no user.
-	mayHideLogin(ctx context.Context) (bool, error)
+	// mayHideLogin reports whether the request's stored session still exists, with no user but a field
+	// for which mayNameUser is true.
+	mayHideLogin(ctx context.Context, mayNameUser func(field string) bool) (bool, error)
 	// endSessions calls send, which ends the sessions for which covers is true. If the request's
 	// own session is among them, the request remembers that.
 	endSessions(ctx context.Context, covers func(*storedSession) bool, send func() error) error

@@ -93,6 +93,8 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
             found[prefix + "ServerVersion"] = server_version.ServerVersion, ours | store
             found[prefix + "Refusals"] = refusals.Refusals, ours | store
             found[prefix + "UnknownLogins"] = unknown_logins.UnknownLogins, ours | store
+        if about.get("package") in ("client/go", "client/java"):
+            found[prefix + "NamedLogins"] = unknown_logins.NamedLogins, ours | store
         if about.get("takeover", True) and "package" in about:
             found[prefix + "MigratedLogins"] = earlier_logins.MigratedLogins, ours | store
         if prefix and folder.name != "spring":  # Spring's store always knows the user

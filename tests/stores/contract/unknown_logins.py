@@ -11,7 +11,7 @@ class UnknownLogins(StoreCase):
     """Spring's calls need a user's name, so most of these do not apply to it."""
 
     def test_call_fails_and_names_the_option_if_the_session_has_data_but_no_user(self) -> None:
-        # Spring's endAllDevices always names its user, as a visitor's password reset does.
+        # Spring's endAllDevices always names its user: see NamedLogins.
         for path in ("/end-others",) if self.folder.name == "spring" else CALLS:
             with self.subTest(path):
                 browser = self.visitor(role="ana")
@@ -50,3 +50,19 @@ class UnknownLogins(StoreCase):
         self.assertEqual(len(self.devices()), 1)
         visitor.get("/reset", user="ana")
         self.assertEqual(visitor.user, "ana")
+
+
+class NamedLogins(StoreCase):
+    """In Go and Spring, "log out everywhere" always names its user, as a visitor's password reset
+    does. The store must not have seen a login yet, so this class has one test."""
+
+    def test_call_fails_if_only_the_sites_own_key_has_ever_named_a_user(self) -> None:
+        self.visitor(cart="3").get("/reset", user="eva")
+        self.server.call("TEST.RESET")
+        browser = self.visitor(role="ana")
+        self.assertGreaterEqual(browser.status("/reset", user="ana"), 500)
+        self.app.wait_for_log(r"option \W*user\b", 0)
+        # On a site that records its logins, such a key belongs to a reset with several steps.
+        self.assertEqual(self.logged_in("bob").user, "bob")
+        browser.get("/reset", user="ana")
+        self.assertEqual(browser.user, "ana")

@@ -14,6 +14,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
 import org.springframework.session.FindByIndexNameSessionRepository;
 import org.springframework.session.Session;
 import org.springframework.util.Assert;
@@ -284,10 +285,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     String ownHandle = requestState.ownHandleOf(userOf(user));
     if (ownHandle == null) {
       long count = endAllDevices(user, detail);
-      Assert.state(!requestState.ownSession.ownership().mayHideLogin(),
-          "This session has data but no user, so the store cannot log out its devices. In place of "
-          + "the option `user` of other stores, log in with Spring Security, or set the attribute "
-          + "FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME");
+      checkLoginIsKnown(requestState.ownSession, _ -> true);
       return count;
     }
     backend.rememberedDevices().keepCookiesAtRevocation(requestState);
@@ -300,6 +298,9 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
   /**
    * Logs the user out everywhere, and returns how many sessions have ended. To keep this request's
    * browser logged in, call {@code changeSessionId} afterwards.
+   *
+   * @throws IllegalStateException if nothing has ended, the store has never seen a login, and the
+   *     request's anonymous session has the user's name as an attribute
    */
   public long endAllDevices(String user) {
     return endAllDevices(user, null);
@@ -309,7 +310,18 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
   public long endAllDevices(String user, String reason) {
     long count = backend.logouts().revokeAll(userOf(user), orElse(reason, "logged out everywhere"));
     finishRevocation(user);
+    CloakroomSession own = RequestState.current().ownSession;
+    if (count == 0 && own != null && !records.hasSeenUser()) {
+      checkLoginIsKnown(own, name -> user.equals(String.valueOf(own.<Object>getAttribute(name))));
+    }
     return count;
+  }
+
+  private static void checkLoginIsKnown(CloakroomSession session, Predicate<String> mayNameUser) {
+    Assert.state(!session.ownership().mayHideLogin(mayNameUser),
+        "This session has data but no user, so the store cannot log out its devices. In place of "
+        + "the option `user` of other stores, log in with Spring Security, or set the attribute "
+        + "FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME");
   }
 
   private static String orElse(String reason, String usual) {

@@ -4,6 +4,7 @@ import static org.springframework.session.FindByIndexNameSessionRepository.PRINC
 
 import cloakroom.spring.Users.Owner;
 import java.util.Set;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import org.springframework.data.redis.serializer.SerializationException;
 
@@ -25,13 +26,14 @@ record Ownership(Backend backend, CloakroomSession session) {
     return !ownerAfter(attributes().assigned()).user().isEmpty();
   }
 
-  /** Whether an anonymous session still exists, with attributes that may hold an unknown login. */
-  boolean mayHideLogin() {
+  /** Whether an anonymous session still exists, with an attribute that may hold a login. */
+  boolean mayHideLogin(Predicate<String> mayNameUser) {
     if (!session.isLive() || !stored().isSaved() || stored().hasUser() || willHaveUser()) {
       return false;
     }
     boolean hasData = stored().fields().keySet().stream().map(Stored::attributeOf)
-        .anyMatch(name -> name != null && !HOUSEKEEPING.matcher(name).lookingAt());
+        .filter(name -> name != null && !HOUSEKEEPING.matcher(name).lookingAt())
+        .anyMatch(mayNameUser);
     return hasData && backend.records().peek(stored().id()) != null;
   }
 

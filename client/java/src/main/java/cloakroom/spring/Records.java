@@ -39,6 +39,7 @@ final class Records {
 
   private final Commands commands;
   private final Permissions.BestEffort explanations = new Permissions.BestEffort();
+  private volatile boolean hasSeenUser;
 
   Records(Commands commands) {
     this.commands = commands;
@@ -256,7 +257,15 @@ final class Records {
     return null;
   }
 
-  private static Stored parse(String id, Map<String, Reply> named) {
+  /** Whether a user's session has been read, which shows that the site records its logins. */
+  boolean hasSeenUser() {
+    return hasSeenUser;
+  }
+
+  private Stored parse(String id, Map<String, Reply> named) {
+    if (!hasSeenUser && !named.get("user").text().isEmpty()) {
+      hasSeenUser = true;
+    }
     Map<String, byte[]> fields = new HashMap<>();
     named.get("fields").map().forEach((name, value) -> fields.put(name, value.bytes()));
     return new Stored(id, named.get("handle").text(), named.get("user").text(),
