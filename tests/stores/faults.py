@@ -1,24 +1,31 @@
 """Spoils each reply of each kind of request in turn, on one long-lived worker. No request may see
-another session, and no failure may look like a success or like a logout, or log a token."""
+another session, and no failure may look like a success or like a logout, or log a token.
+A page that only reads survives the loss of its connection, and fails in time during an outage."""
 
 import contextlib
 import http.client
+import itertools
 import json
 import pathlib
 import subprocess
+import threading
+import time
 import typing
 import unittest
+from collections.abc import Iterator
 from unittest import mock
 
 import servers
 from apps import NAMESPACE, App, Browser
 from matrix import basic
 from on_disk import wait_for
-from places import Place
-from tap import Fault
+from places import Place, one_shard
+from tap import RESET, Fault, Send, Words
 
 TIMEOUT_MS = 250
 DELAY = 3 * TIMEOUT_MS / 1000
+SWITCH_S = 0.3  # for how long a proxy refuses connections
+OUTAGE_S_MAX = 5.5  # a store repeats commands for 3 seconds, so two such waits exceed this
 
 
 class State(typing.NamedTuple):
@@ -143,6 +150,130 @@ class Faults(unittest.TestCase):
                     browser.status(path, key="cart", value="3", user=name)
                 wait_for(lambda: "is not a Cloakroom server" in app.log()[known:])
         self.assertEqual(patiently(user, "/me")["user"], name)
+
+    def check_read(self, browser: Browser, path: str, name: str) -> None:
+        """The user has two devices."""
+        answer = browser.get(path)
+        if path == "/me":
+            self.assertEqual((answer["user"], answer["cart"]), (name, name))
+        else:
+            self.assertEqual(len(answer), 2)
+
+    def reader(self, app: App) -> tuple[Browser, str]:
+        name = self.place.new_user()
+        browser = self.prepared(name, "user").copy(app)
+        patiently(browser, "/me")
+        return browser, name
+
+    @contextlib.contextmanager
+    def outage(self, seconds: float | None) -> Iterator[None]:
+        """From the next command on, connections are reset and refused: for that long, or until the
+        block ends. A site's own code may have to connect before that command."""
+        def refuse() -> None:
+            struck.wait()
+            with tap.refusing_connections():
+                refusing.set()
+                over.wait(seconds)
+            over.set()
+
+        def reset(_: bytes) -> bytes | None:
+            struck.set()
+            refusing.wait()
+            return None if over.is_set() else RESET
+
+        tap, (struck, refusing, over) = self.steady.tap, (threading.Event() for _ in range(3))
+        proxy = threading.Thread(target=refuse)
+        proxy.start()
+        try:
+            with tap.calling(reset):
+                yield
+            self.assertTrue(struck.is_set(), "the request has sent no command")
+        finally:
+            struck.set()
+            over.set()
+            proxy.join()
+
+    def check_fails_in_time(self, browser: Browser) -> None:
+        cookie, began = browser.cookie, time.monotonic()
+        self.assertGreaterEqual(browser.status("/me"), 500)
+        self.assertLess(time.monotonic() - began, OUTAGE_S_MAX)
+        self.assertEqual(browser.cookie, cookie)
+
+    @basic
+    def test_reading_page_survives_the_loss_of_each_reply(self) -> None:
+        browser, name = self.reader(self.steady)
+        for path, fault in itertools.product(("/me", "/devices"),
+                                             (Fault.DROPPED, Fault.CUT, Fault.CLIPPED)):
+            for spared in itertools.count():
+                with (self.subTest(path=path, fault=fault.name, spared=spared),
+                      self.steady.tap.spoiling(fault, spared, 0) as plan):
+                    self.check_read(browser, path, name)
+                if not plan.command:
+                    self.assertTrue(spared, "the request has sent no command")
+                    break
+
+    @basic
+    def test_reading_page_survives_a_proxy_that_resets_and_refuses_connections(self) -> None:
+        browser, name = self.reader(self.steady)
+        resets = [RESET] * 3
+        with self.steady.tap.calling(lambda _: resets.pop() if resets else None):
+            self.check_read(browser, "/me", name)
+        self.assertFalse(resets)
+        with self.outage(SWITCH_S):
+            self.check_read(browser, "/me", name)
+
+    def test_reading_page_survives_a_killed_primary(self) -> None:
+        """The primary dies under the page's first command, and the proxy turns to a replica."""
+        def kill(_: bytes) -> None:
+            tap.hook, tap.store_port = None, replica.port
+            primary.kill()
+
+        tap, name = self.steady.tap, self.place.new_user()
+        with one_shard() as (primary, replica, _), mock.patch.object(tap, "store_port",
+                                                                     primary.port):
+            browser = self.prepared(name, "visitor").copy(self.steady)
+            browser.get("/login", user=name)
+            with contextlib.closing(primary.connect()) as client:
+                client.call("SESSION.CREATE", NAMESPACE, name)
+                client.call("WAIT", 2, 0)
+            with tap.calling(kill):
+                self.check_read(browser, "/me", name)
+            self.assertEqual(tap.store_port, replica.port)
+            self.check_read(browser, "/devices", name)
+
+    def test_reading_page_fails_in_time_during_an_outage(self) -> None:
+        browser, name = self.reader(self.steady)
+        with self.outage(None):
+            self.check_fails_in_time(browser)
+        self.assertEqual(patiently(browser, "/me")["user"], name)
+
+    def test_reading_page_fails_in_time_while_the_server_hangs(self) -> None:
+        if "defaults" in self.client:
+            self.skipTest("the client has no timeout")
+        browser, name = self.reader(self.app)
+        with self.app.tap.stalled():
+            self.check_fails_in_time(browser)
+        self.assertEqual(patiently(browser, "/me")["user"], name)
+
+    @basic
+    def test_increment_and_revocation_are_not_repeated_after_a_lost_reply(self) -> None:
+        def lose_first_reply(words: Words, send: Send) -> None:
+            if words[0].upper() == command:
+                runs.append(words)
+                if len(runs) == 1:
+                    send(words)
+                    raise EOFError
+
+        paths = {"/end-others": b"SESSION.REVOKE", "/end-all": b"SESSION.REVOKE"}
+        if self.kind == "managed":
+            paths["/incr"] = b"SESSION.INCR"
+        for path, command in paths.items():
+            (browser, _), runs = self.reader(self.steady), []
+            with self.subTest(path), self.steady.tap.changing(lose_first_reply):
+                status = browser.status(path)
+                patiently(browser, "/me")  # a client may resend as soon as it has reconnected
+                self.assertEqual(runs.count(runs[0]), 1)
+                self.assertGreaterEqual(status, 500)
 
     @basic
     def test_session_read_fails_safely_on_store_faults(self) -> None:

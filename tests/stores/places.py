@@ -117,6 +117,23 @@ class Place(contextlib.ExitStack):
         yield self.new_user()
 
 
+@contextlib.contextmanager
+def one_shard() -> Iterator[list[Node]]:
+    """A primary, and after it two replicas that can replace it."""
+    nodes = [Node() for _ in range(3)]
+    with contextlib.ExitStack() as cleanup:
+        for node in nodes:
+            cleanup.callback(ClusterCase.end, node)
+        nodes[0].start("--cluster-replicas", "2")
+        nodes[0].call("CLUSTER", "CREATE")
+        ShardsCase.add(nodes[0], nodes[1:])
+        for node in nodes:
+            cleanup.callback(node.kill)  # a stop would hand its roles over first
+        wait_for(lambda: is_level(nodes[0], 1) and [
+            each["voter"] for each in nodes[0].status()["nodes"]] == [True] * 3, 60)
+        yield nodes
+
+
 class Shards(Place):
     """Three shards with a replica each. The application's node stays a replica."""
     options: tuple[str, ...] = ()

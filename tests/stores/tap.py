@@ -79,6 +79,7 @@ class Tap(socketserver.ThreadingTCPServer):
     """Passes commands on to the store. When that is away, it closes the client's connection."""
     daemon_threads = True
     request_queue_size = 64
+    allow_reuse_address = True
 
     def __init__(self, store_port: int, account: tuple[str, ...] = ()) -> None:
         super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
@@ -92,6 +93,9 @@ class Tap(socketserver.ThreadingTCPServer):
         self.tokens: list[bytes] = []  # those that commands have named
         self.exchanges: list[Exchange] | None = None  # while it is recording
         self.allows_subscribers = True
+        self._serve()
+
+    def _serve(self) -> None:
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def finish_request(self, request: typing.Any, client_address: typing.Any) -> None:
@@ -155,6 +159,19 @@ class Tap(socketserver.ThreadingTCPServer):
             yield
         finally:
             self.allows_subscribers = True
+
+    @contextlib.contextmanager
+    def refusing_connections(self) -> Iterator[None]:
+        """Meanwhile the port stays reserved, but nobody listens. Open connections go on."""
+        self.shutdown()
+        self.socket.close()
+        self.socket = socket.socket()
+        self.server_bind()
+        try:
+            yield
+        finally:
+            self.server_activate()
+            self._serve()
 
     @contextlib.contextmanager
     def recording(self) -> Iterator[list[Exchange]]:
