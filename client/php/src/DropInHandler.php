@@ -23,7 +23,6 @@ use Cloakroom\Internal\Update;
 use Cloakroom\Internal\Users;
 use Cloakroom\Native\AfterDestructors;
 use Cloakroom\Native\Caller;
-use Cloakroom\Native\Refusal;
 use Cloakroom\Native\SessionKeys;
 
 /**
@@ -484,7 +483,8 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         if ($this->lock?->id === $id) {
             $this->releaseLock();
         }
-        $losesLogin = Refusal::is($error) || $this->request?->earlyLogin?->isRefusedRenewal($id);
+        $losesLogin = $error instanceof StoreException
+            && ($error->isRefusedLogin() || ($error->isOverLimit() && $this->request?->lacksUser($id)));
         if ($losesLogin && Caller::find() === Caller::Shutdown) {
             EarlyLogin::failPage($error);
         }

@@ -1,11 +1,13 @@
 """What a plain PHP page sends if its login is refused, with both handlers."""
 
+import itertools
 import unittest
 
 from drop_in_test import SETUP
 from pages import NAMESPACE, PHP, Pages, owners
 
 USER, RENEW = "$_SESSION['user'] = 'ana';", "session_regenerate_id(true);"
+KEEP = "session_regenerate_id(false);"
 CATCH = """try { session_write_close(); } catch (Cloakroom\\StoreException $e) {
     http_response_code(418); echo $e->reason; }"""
 
@@ -52,18 +54,35 @@ class Managed(Pages):
 class DropIn(Managed):
     STARTS = ("session_set_save_handler(store(), false); session_start();", "begin();")
 
-    def test_renewal_at_full_memory_fails_the_page(self) -> None:
-        """PHP has asked to end the old id only with `true`."""
+    def at_full_memory(self, code: str) -> int:
         limit = self.place.call("CONFIG", "GET", "maxmemory")
+        self.place.call("CONFIG", "SET", "maxmemory", 1)
+        try:
+            return self.answer(f"{code} echo 1;")[0]
+        finally:
+            self.place.call("CONFIG", "SET", *limit)
+
+    def test_renewal_at_full_memory_keeps_the_id_or_fails_the_page(self) -> None:
+        for start, (code, status, user) in itertools.product(self.STARTS, (
+                (RENEW, 500, None), (KEEP, 200, "ana"), (KEEP + KEEP, 200, "ana"),
+                (KEEP + "session_destroy();", 200, None))):
+            with self.subTest(start + code):
+                self.setUp()
+                self.page(start + USER)
+                self.assertEqual(self.at_full_memory(start + code), status)
+                self.assertEqual(self.page(f"{start} return $_SESSION['user'] ?? null;"), user)
+                self.assertEqual([each for each, _ in owners(self.place) if each],
+                                 [user] if user else [])
+
+    def test_failed_login_keeps_the_session_that_the_page_has_not_destroyed(self) -> None:
+        self.place.call("SESSION.BLOCK", NAMESPACE, "bob")
+        self.addCleanup(self.place.call, "SESSION.UNBLOCK", NAMESPACE, "bob")
         for start in self.STARTS:
-            for delete, user in (("true", None), ("false", "ana")):
-                with self.subTest(start, delete=delete):
-                    self.page(start + USER)
-                    self.place.call("CONFIG", "SET", "maxmemory", 1)
-                    status, _, _ = self.answer(f"{start} session_regenerate_id({delete}); echo 1;")
-                    self.place.call("CONFIG", "SET", *limit)
-                    stays = self.page(f"{start} return $_SESSION['user'] ?? null;")
-                    self.assertEqual((status, stays), (500, user))
+            with self.subTest(start):
+                self.page(f"{start} $_SESSION['cart'] = 'tea';")
+                self.assertEqual(self.answer(f"{start} $_SESSION['user'] = 'bob'; {KEEP}")[0], 403)
+                self.assertEqual(self.at_full_memory(start + USER + KEEP), 500)
+                self.assertEqual(self.page(f"{start} return $_SESSION;"), {"cart": "tea"})
 
     def test_login_that_the_page_takes_back_leaves_no_device(self) -> None:
         for code in ("session_abort();", "unset($_SESSION['user']);", "session_destroy();"):

@@ -34,7 +34,7 @@ final class EarlyLogin
     /** After a refusal, this holds the output back. The page may yet close the session, and catch the error. */
     public function afterNewId(#[\SensitiveParameter] string $id): void
     {
-        if ($this->isRefusedRenewal($id) || $this->isRefused($id)) {
+        if ($this->isRefusedRenewal($id) || $this->refusalOf($id) !== null) {
             ob_start();
         }
     }
@@ -44,8 +44,11 @@ final class EarlyLogin
     {
         if ($this->replacesUser($id) || $this->isRefusedRenewal($id)) {
             self::closeSession();
-        } elseif ($this->isRefused($id)) {
-            Refusal::replacePage();
+            return;
+        }
+        $refusal = $this->refusalOf($id);
+        if ($refusal !== null) {
+            self::failPage($refusal);
         }
     }
 
@@ -66,10 +69,12 @@ final class EarlyLogin
         }
     }
 
-    /** Lets the response tell that its login was not stored. The browser keeps its id, which may still be valid. */
-    public static function failPage(\Throwable $error): void
+    /** Lets the response tell that its login has failed. If that is certain, the browser keeps its old id. */
+    public static function failPage(StoreException $error): void
     {
-        (new Cookie())->withdraw();
+        if (!$error->isLostReply()) {
+            (new Cookie())->withdraw();
+        }
         Refusal::is($error) ? Refusal::replacePage() : Request::fail();
     }
 
@@ -80,7 +85,7 @@ final class EarlyLogin
     }
 
     /** Whether the server has refused to continue the login under its new id, as at full memory. */
-    public function isRefusedRenewal(#[\SensitiveParameter] string $id): bool
+    private function isRefusedRenewal(#[\SensitiveParameter] string $id): bool
     {
         $login = $this->request->login;
         return $login !== null && !$this->request->hasLost($login) && $this->request->readOf($id)?->handle === null
@@ -98,11 +103,12 @@ final class EarlyLogin
         }
     }
 
-    private function isRefused(#[\SensitiveParameter] string $id): bool
+    /** Sends the login, and returns the error if the server refuses it for its user or for lack of room. */
+    private function refusalOf(#[\SensitiveParameter] string $id): ?StoreException
     {
         $user = headers_sent() ? '' : $this->request->saves()->unsavedUser($id);
         if ($user === '' || $this->sent === [$id, $user] || $this->failure !== null) {
-            return false;
+            return null;
         }
         $this->settle();
         // Only a session that this creates can be taken back.
@@ -110,11 +116,11 @@ final class EarlyLogin
         [$this->sent, $this->createdId] = $creates ? [[$id, $user], $id] : [null, null];
         try {
             $this->request->saves()->saveUser($id, $user, $creates ? self::plainFields() : []);
-            return false;
+            return null;
         } catch (StoreException $e) {
             $this->sent = $e->isLostReply() ? $this->sent : null;
             $this->failure = $e->is('ERR') ? $e : null;
-            return $this->request->saves()->refusesLogin($e, $user);
+            return $e->isOverLimit() || $this->request->saves()->refusesLogin($e, $user) ? $e : null;
         }
     }
 

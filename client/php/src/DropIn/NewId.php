@@ -16,8 +16,11 @@ final class NewId
         $this->saves = $request->saves();
     }
 
-    /** Continues the user's session under a new id, unless another request has renewed or ended it first. */
-    public function supersede(#[\SensitiveParameter] string $id): void
+    /**
+     * Continues the user's session under a new id, unless another request has renewed or ended it first. Returns false
+     * if the old id keeps the login, as at full memory.
+     */
+    public function supersede(#[\SensitiveParameter] string $id): bool
     {
         $old = $this->request->login;
         assert($old !== null);
@@ -25,10 +28,11 @@ final class NewId
         (new Owner($this->records, $old))->beforeDestroy();
         $record = $this->request->isLost($old) || $old->link !== null ? null : $renewals->begin($old, $id);
         if ($record === null) {
-            if ($this->request->isLost($old)) {
+            $isLost = $this->request->isLost($old);
+            if ($isLost) {
                 $this->request->markLost($old);
             }
-            return;
+            return $isLost || $old->link !== null;
         }
         $this->request->forget($old->id);
         $this->request->destroyed = $old;
@@ -44,6 +48,7 @@ final class NewId
             $this->request->markLost($old);
             $this->request->login = $old;
         }
+        return true;
     }
 
     /**

@@ -11,7 +11,8 @@ use Cloakroom\Native\Cookie;
  * keep() and delete() here, and then reads the new one, which is enter().
  *
  * If another request has renewed or ended the login first, the new id is *unissued*. It gets no session, and its cookie
- * is withdrawn, so that the browser keeps the cookie of that other request, whichever response arrives last.
+ * is withdrawn, so that the browser keeps the cookie of that other request, whichever response arrives last. So it is
+ * if the server has no room for the new id of session_regenerate_id(false).
  */
 final class Regeneration
 {
@@ -24,6 +25,8 @@ final class Regeneration
     private ?string $unissuedId = null;
     /** The login that `$unissuedId` was meant to continue. */
     private ?Read $late = null;
+    /** The id that still has the login, because the server has refused its renewal. */
+    private ?string $unrenewedId = null;
     private Cookie $cookie;
 
     public function __construct(private readonly RequestState $request, private readonly Records $records)
@@ -78,22 +81,22 @@ final class Regeneration
             return;
         }
         if ($kept !== null) {
-            $newId->supersede($id);
+            $this->unrenewedId = $newId->supersede($id) ? null : $old->id;
         } elseif ($request->hasDestroyedLogin()) {
             $copy = $newId->copyLogin($id);
             if ($copy !== null && $hasDeleted) {
                 $this->records->renewals()->linkDestroyed($old, $copy);
             }
         }
-        if ($request->login === $old && ($request->hasLost($old) || $this->isSuperseded($old))) {
+        if ($request->login === $old && ($request->hasLost($old) || $this->keepsOldId($old))) {
             $this->withhold($id, $old);
         }
     }
 
-    /** Returns the id that stands for `$id`. A superseded request goes on under its old id. */
+    /** Returns the id that stands for `$id`. A request may go on under its old id. */
     public function resolve(#[\SensitiveParameter] string $id): string
     {
-        return $id === $this->unissuedId && $this->isSuperseded($this->late) ? $this->late->id : $id;
+        return $id === $this->unissuedId && $this->keepsOldId($this->late) ? $this->late->id : $id;
     }
 
     /** Prepares a write. If the page has logged out or in since its late renewal, the new id is issued after all. */
@@ -112,7 +115,7 @@ final class Regeneration
         if ($id !== $this->unissuedId) {
             return;
         }
-        if ($this->isSuperseded($this->late)) {
+        if ($this->keepsOldId($this->late)) {
             $this->request->destroy($this->late->id);
         } else {
             $this->records->renewals()->endSuccessor($this->late->id);
@@ -156,12 +159,13 @@ final class Regeneration
     private function continuesLogin(): bool
     {
         [$user] = (new Owner($this->records, $this->late))->of($_SESSION ?? []);
-        return $this->isSuperseded($this->late) ? $user === $this->late->user : $user !== '';
+        return $this->keepsOldId($this->late) ? $user === $this->late->user : $user !== '';
     }
 
-    /** Whether the request still uses an id that another one has superseded. */
-    private function isSuperseded(Read $read): bool
+    /** Whether the request goes on under the old id, because that is superseded or could not be renewed. */
+    private function keepsOldId(Read $read): bool
     {
-        return $this->request->readOf($read->id)?->link !== null;
+        $now = $this->request->readOf($read->id);
+        return $now !== null && ($now->link !== null || $now->id === $this->unrenewedId);
     }
 }
