@@ -33,7 +33,7 @@ const createdVersion = 0
 
 func (r *dropInRequest[K]) remember(session storedSession) {
 	invariant(session.handle != "", "a stored session has a handle")
-	r.sessions = slices.Insert(r.sessions, 0, &knownSession{storedSession: session})
+	r.sessions = slices.Insert(r.sessions, 0, &knownSession{storedSession: r.store.noteUser(session)})
 }
 
 // find returns the latest session that matches, or nil.
@@ -108,7 +108,7 @@ func (d *DropIn[K]) read(ctx context.Context, id string) (storedSession, error) 
 		return storedSession{}, nil
 	}
 	items := splitJoined(reply)
-	return d.noteRead(storedSession{
+	return storedSession{
 		id:      id,
 		user:    items[loadedUser],
 		handle:  items[loadedHandle],
@@ -116,7 +116,7 @@ func (d *DropIn[K]) read(ctx context.Context, id string) (storedSession, error) 
 		fields:  fieldsOf(items[loadedFields:]),
 
 		isExtensionDue: items[loadedQuiet] == "0",
-	}), nil
+	}, nil
 }
 
 // refresh finds out what has happened to a session since the request read it: whether something

@@ -332,5 +332,6 @@ func (r *dropInRequest[K]) sendSave(ctx context.Context, save *pendingSave, opti
 	save.base.actingAs = save.actingAs
 	save.base.handle = handle
 	save.base.fields = save.fields
+	d.noteUser(save.base.storedSession)
 	return nil
 }

@@ -111,7 +111,7 @@ func (m *Manager) read(ctx context.Context, id string, options ...any) (lookup, 
 	if reply == nil {
 		return lookup{status: idUnknown}, nil
 	}
-	return lookup{status: idCurrent, session: m.noteRead(parseSession(id, reply))}, nil
+	return lookup{status: idCurrent, session: m.noteUser(parseSession(id, reply))}, nil
 }
 
 // parseSession reads the reply to SESSION.GET with JOINED. Its items are the user, the version, the

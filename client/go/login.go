@@ -102,6 +102,7 @@ func (s *Session) logIn(ctx context.Context, l *login) error {
 	s.loginMeta = loginMeta{label: l.label}
 	s.hasLateSession = false
 	s.hasLoggedIn = true
+	s.manager.noteUser(s.storedSession)
 	s.markAnonymousLogin(ctx, l)
 	// The user is logged in from here on, and an error does not undo that.
 	return s.fitLifetime(ctx, l.lifetime)

@@ -27,11 +27,11 @@ type Store struct {
 	knowsNoUsers bool
 
 	explainDeniedAt atomic.Pointer[time.Time] // when the account was last refused SESSION.EXPLAIN
-	hasSeenUser     atomic.Bool               // whether it has read a user's session, so the site records logins
+	hasSeenUser     atomic.Bool               // whether it has met a user's session, so the site records logins
 }
 
-// noteRead records what a session that has been read tells about the site.
-func (s *Store) noteRead(session storedSession) storedSession {
+// noteUser records what a session that has been read or stored tells about the site.
+func (s *Store) noteUser(session storedSession) storedSession {
 	if session.user != "" && !s.hasSeenUser.Load() {
 		s.hasSeenUser.Store(true)
 	}

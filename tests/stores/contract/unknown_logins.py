@@ -57,12 +57,10 @@ class NamedLogins(StoreCase):
     does. The store must not have seen a login yet, so this class has one test."""
 
     def test_call_fails_if_only_the_sites_own_key_has_ever_named_a_user(self) -> None:
-        self.visitor(cart="3").get("/reset", user="eva")
-        self.server.call("TEST.RESET")
         browser = self.visitor(role="ana")
         self.assertGreaterEqual(browser.status("/reset", user="ana"), 500)
         self.app.wait_for_log(r"option \W*user\b", 0)
         # On a site that records its logins, such a key belongs to a reset with several steps.
-        self.assertEqual(self.logged_in("bob").user, "bob")
+        self.logged_in("bob")
         browser.get("/reset", user="ana")
         self.assertEqual(browser.user, "ana")

@@ -257,15 +257,19 @@ final class Records {
     return null;
   }
 
-  /** Whether a user's session has been read, which shows that the site records its logins. */
+  /** Whether a user's session has been met, which shows that the site records its logins. */
   boolean hasSeenUser() {
     return hasSeenUser;
   }
 
-  private Stored parse(String id, Map<String, Reply> named) {
-    if (!hasSeenUser && !named.get("user").text().isEmpty()) {
+  void noteUser(String user) {
+    if (!hasSeenUser && !user.isEmpty()) {
       hasSeenUser = true;
     }
+  }
+
+  private Stored parse(String id, Map<String, Reply> named) {
+    noteUser(named.get("user").text());
     Map<String, byte[]> fields = new HashMap<>();
     named.get("fields").map().forEach((name, value) -> fields.put(name, value.bytes()));
     return new Stored(id, named.get("handle").text(), named.get("user").text(),

@@ -198,6 +198,7 @@ final class Write {
       // Publish no end event for the old handle: to Spring, this is still the same session.
       backend.events().known().markEnded(read.handle());
     }
+    backend.records().noteUser(user);
     setStored(new Stored(session.getId(), handle, user, read.version(),
         session.getLastAccessedTime(), read.fieldsAfter(changes), login));
     if (session.isOwn()) {
