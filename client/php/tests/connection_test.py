@@ -1,7 +1,8 @@
 """Tests that replies always reach the right command, and that errors never hold a session id."""
 
 from pages import Browser, Pages, refusing
-from tap import Fault
+from certificates import TlsCase
+from tap import RESET, Fault
 
 
 class Connections(Pages):
@@ -95,6 +96,50 @@ class Connections(Pages):
             $other->rawCommand('CLIENT', 'KILL', 'ID', $connection->call(['CLIENT', 'ID']));
             return [$connection->callWithRetry(['ACL', 'WHOAMI']), $redis->get('key')];"""),
                          ["web", "mine"])
+
+
+class Repetitions(Pages, TlsCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        TlsCase.setUpClass.__func__(cls)
+        super().setUpClass()
+
+    def test_phpredis_reconnects_with_its_tls_options(self) -> None:
+        """The server demands the client's certificate, and the client knows no other authority."""
+        port, own = self.start().port, self.ca.client
+        self.assertEqual(self.page(f"""$tls = ['cafile' => '{self.ca.cert}',
+                'local_cert' => '{own.cert}', 'local_pk' => '{own.key}'];
+            $redis = new Redis(); $other = new Redis();
+            foreach ([$redis, $other] as $each) {{
+                $each->connect('tls://127.0.0.1', {port}, 30, null, 0, 30, ['stream' => $tls]);
+            }}
+            $connection = Cloakroom\\Internal\\Connection::to($redis);
+            $other->set('key', 'mine');
+            $other->rawCommand('CLIENT', 'KILL', 'ID', $connection->call(['CLIENT', 'ID']));
+            return $connection->call(['GET', 'key']);"""), "mine")
+
+    def test_wrong_password_is_not_retried(self) -> None:
+        for client in ("$redis = new Redis(); $redis->connect('127.0.0.1', $port);"
+                       "$redis->auth(['nobody', 'wrong']); return $redis;",
+                       "require_once 'Predis/autoload.php';"
+                       "return @new Predis\\Client(['port' => $port, 'password' => 'wrong']);"):
+            self.assertEqual(self.page(f"""$count = 0; $port = {self.place.port};
+                $connect = function () use (&$count, $port) {{ $count++; {client} }};
+                try {{ Cloakroom\\Internal\\Connection::to($connect)->call(['GET', 'key']); }}
+                catch (Cloakroom\\StoreException) {{ return $count; }}"""), 1)
+
+    def test_save_is_repeated_unless_it_logs_out_or_checks_the_version(self) -> None:
+        self.page(self.LOGIN)
+        for option, attempts in (("", 2), ("'LOGOUT',", 1), ("'IFVER', 1,", 1)):
+            sent = []
+            with self.app.tap.calling(lambda name: sent.append(name) or (
+                    RESET if len(sent) == 1 else None)):
+                self.page(f"""$redis = new Redis();
+                    $redis->connect('127.0.0.1', {self.app.tap.port}, 30, null, 0, 0.5);
+                    $args = ['SESSION.SET', '{self.id()}', {option} 'FIELDS', 1, 'a', 1];
+                    try {{ Cloakroom\\Internal\\Connection::to($redis)->call($args); }}
+                    catch (Cloakroom\\StoreException) {{}}""")
+            self.assertEqual(len(sent), attempts, option)
 
 
 class Fallbacks(Pages):

@@ -345,7 +345,7 @@ final class Records
     /**
      * Sends SESSION.LOAD or SESSION.SAVE, with the request's age if it logs `$user` in.
      *
-     * If the reply is lost, Connection::callWithRetry() sends the command once more. If that reply is lost too, this
+     * If the reply is lost, Connection sends the command again for some seconds. If no reply arrives, this
      * throws. The id and the cookie are PHP's and stay as they are, so the next request finds whatever was stored.
      *
      * Repeating a save is safe, because it sets values and adds to none. A save that ends a login, as RESTART does,
@@ -370,6 +370,8 @@ final class Records
         $args = [$command, $this->namespace, $id, ...$options];
         if ($start && $user !== '') {
             $start->send($this->connection, $args, $user, $expected);
+        } elseif ($command === 'SESSION.LOAD') {
+            $this->connection->call($args, $expected);
         } else {
             $this->connection->callWithRetry($args, $expected);
         }
@@ -383,7 +385,7 @@ final class Records
         }
         // phpredis returns false for the elements that it has not received.
         if (!\is_string($elements[\count($elements) - 1])) {
-            throw new StoreException('The reply is incomplete');
+            throw new StoreException(Connection::INCOMPLETE);
         }
         return true;
     }

@@ -9,15 +9,20 @@ use Cloakroom\StoreException;
 /**
  * @internal A common interface to phpredis and Predis. It bypasses their key prefixes and serializers.
  *
- * Three layers may send a command again after a lost reply. From the lowest up:
- *
- * 1. The Redis client may reconnect and repeat it unchanged, without telling. PhpRedis::send() does that in the place
- *    of phpredis 5, which could hang.
- * 2. callWithRetry() repeats it once, without NOREUSE, if the client has reported the loss. call() does not.
- * 3. Renewal::rotate() repeats SESSION.ROTATE without NOREUSE, if the repetition of layer 1 has met its own new id.
+ * call() repeats the commands for which that is always safe, and callWithRetry() any that it is given. Outage sets the
+ * bounds. The Redis client's own retries are off where that is possible. Predis's replication layer may still repeat a
+ * SESSION.ROTATE unchanged, which Renewal::rotate() notices.
  */
 final class Connection
 {
+    public const INCOMPLETE = 'The reply is incomplete';
+
+    /** The commands that take effect once, however often they are sent. isRepeatable() has the exceptions. */
+    private const REPEATABLE = [
+        'SESSION.GET' => true, 'SESSION.LOAD' => true, 'SESSION.TOUCH' => true, 'SESSION.SET' => true,
+        'SESSION.PUT' => true, 'SESSION.LIST' => true, 'SESSION.READ' => true, 'SESSION.CHECK' => true,
+        'SESSION.WHY' => true, 'SESSION.ENDED' => true, 'GET' => true, 'EXISTS' => true, 'TTL' => true,
+    ];
     private const TOKEN_BYTES_MIN = 22;
     /** Unlike Cloakroom, Redis quotes the arguments of an unknown session command, if it mentions them at all. */
     private const FROM_REDIS = "/^ERR unknown command .SESSION\.\w+['`](?!, with args beginning with:(?! ['`]))/i";
@@ -32,6 +37,8 @@ final class Connection
      *     that replies and commands are still in sync.
      */
     private static \WeakMap $afterNil;
+
+    private ?Outage $outage = null;
 
     /**
      * @param \Closure(): (\Redis|\Predis\Client) $client
@@ -66,29 +73,16 @@ final class Connection
      */
     public function call(array $args, ?\Closure $expected = null, ?\Closure $age = null): mixed
     {
-        $client = null;
-        try {
-            $redis = ($this->client)();
-            $client = $redis instanceof \Redis ? new PhpRedis($redis) : new Predis($redis);
-            $reply = $client->send($args, $age);
-            self::requireOwnReply($redis, $client, $reply, $expected);
-        } catch (\Throwable $e) {
-            $client?->reset();
-            $this->discard?->__invoke();
-            throw $e instanceof StoreException ? $e : new StoreException($e->getMessage(), $e);
-        }
-        if ($reply instanceof StoreException) {
-            throw self::explained($reply, $args)->withStatus();
-        }
-        return $reply;
+        return $this->send($args, $expected, $age, self::isRepeatable($args));
     }
 
     /**
-     * Sends an idempotent command, and sends it once more if the reply is lost. A second loss throws.
+     * Sends an idempotent command whose outcome the caller must learn. Its first lost reply is always followed by
+     * another attempt, even after a long timeout.
      *
      * @param list<string|int> $args
      * @param (\Closure(mixed): ?bool)|null $expected as for call()
-     * @param list<string> $firstOptions options that only the first attempt has. With NOREUSE, a repeated
+     * @param list<string> $firstOptions options that are left out once a reply has been lost. With NOREUSE, a repeated
      *     SESSION.ROTATE would fail if the first one has taken effect.
      */
     public function callWithRetry(
@@ -97,14 +91,7 @@ final class Connection
         ?\Closure $age = null,
         array $firstOptions = [],
     ): mixed {
-        try {
-            return $this->call([...$args, ...$firstOptions], $expected, $age);
-        } catch (StoreException $e) {
-            if (!$e->isLostReply()) {
-                throw $e;
-            }
-        }
-        return $this->call($args, $expected, $age);
+        return $this->send($args, $expected, $age, repeats: true, insists: true, firstOptions: $firstOptions);
     }
 
     /**
@@ -136,6 +123,66 @@ final class Connection
             array_push($args, $name, $value);
         }
         return $args;
+    }
+
+    /**
+     * A repeated SESSION.SET would conflict with its own first attempt if it checks the version or logs out.
+     *
+     * @param list<string|int> $args
+     */
+    private static function isRepeatable(array $args): bool
+    {
+        return isset(self::REPEATABLE[$args[0]])
+            && ($args[0] !== 'SESSION.SET' || !\in_array('IFVER', $args, true) && !\in_array('LOGOUT', $args, true));
+    }
+
+    /**
+     * @param list<string|int> $args
+     * @param list<string> $firstOptions
+     */
+    private function send(
+        array $args,
+        ?\Closure $expected,
+        ?\Closure $age,
+        bool $repeats,
+        bool $insists = false,
+        array $firstOptions = [],
+    ): mixed {
+        $failures = [];
+        $loss = null;
+        while (true) {
+            $sentAt = hrtime(true);
+            $client = null;
+            $words = $firstOptions && !$loss ? [...$args, ...$firstOptions] : $args;
+            try {
+                $redis = ($this->client)();
+                $client = $redis instanceof \Redis ? new PhpRedis($redis, $repeats) : new Predis($redis);
+                $reply = $client->send($words, $age);
+                self::requireOwnReply($redis, $client, $reply, $expected);
+                if (!$reply instanceof StoreException) {
+                    $this->outage = null;
+                    return $reply;
+                }
+                $error = self::explained($reply, $words)->withStatus();
+                $failure = Failure::of($error, hasTimedOut: false);
+            } catch (\Throwable $e) {
+                $error = $e instanceof StoreException ? $e : new StoreException($e->getMessage(), $e);
+                $failure = Failure::of($error, (bool) $client?->hasTimedOut($sentAt));
+                $client?->reset();
+                $this->discard?->__invoke();
+                if (!$this->discard && $client?->isBeyondRepair()) {
+                    $failure = Failure::Permanent;
+                }
+            }
+            $failures[] = $failure;
+            $isFirstLoss = !$loss && $error->isLostReply();
+            $loss = $isFirstLoss ? $error : $loss;
+            $isInTime = $repeats && ($this->outage ??= new Outage())->awaitNextAttempt($failures, $sentAt);
+            if (!$isInTime && !($insists && $isFirstLoss)) {
+                // The caller must learn that an earlier attempt may have run.
+                throw $failure === Failure::Unavailable ? $loss ?? $error : $error;
+            }
+        }
     }
 
     /**

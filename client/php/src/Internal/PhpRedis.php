@@ -9,18 +9,13 @@ use Cloakroom\StoreException;
 /** @internal Sends commands with phpredis, which leaves the socket open when rawCommand() times out. */
 final class PhpRedis
 {
-    /** The commands whose replies contain strings. All of them are idempotent. */
-    private const WITH_STRINGS = [
-        'SESSION.GET', 'SESSION.LOAD', 'SESSION.SAVE', 'SESSION.PUT', 'SESSION.ROTATE', 'SESSION.LIST', 'SESSION.WHY',
-        'SESSION.ENDED', 'SESSION.REMEMBER', 'SESSION.RESUME', 'SESSION.SECRET', 'GET', 'SET', 'ECHO', 'TIME',
-    ];
-
     /** @var \WeakMap<\Redis, PhpRedisSettings> */
     private static \WeakMap $known;
 
     private ?PhpRedisSettings $settings;
 
-    public function __construct(private readonly \Redis $redis)
+    /** @param bool $isRepeated whether the caller repeats its command after a failure */
+    public function __construct(private readonly \Redis $redis, private readonly bool $isRepeated)
     {
         self::$known ??= new \WeakMap();
         $this->settings = self::$known[$redis] ?? null;
@@ -39,22 +34,26 @@ final class PhpRedis
             $this->settings = new PhpRedisSettings($this->redis);
             self::$known[$this->redis] = $this->settings;
         }
-        // phpredis 5 reconnects in the middle of a reply, and then waits forever for the rest of a string.
-        $mayHang = \in_array($args[0], self::WITH_STRINGS, true) && (int) phpversion('redis') < 6;
-        if (!$mayHang || !$this->settings?->complete || !\defined('Redis::OPT_MAX_RETRIES')) {
-            return $this->exchange($args, $age);
-        }
-        try {
-            return $this->exchangeWithoutReconnect($args, $age);
-        } catch (\RedisException $e) {
-            // Reconnect and retry, as the server may have closed an idle connection. This is the lowest of the retries
-            // that Connection lists. An ECHO is not retried, because its purpose is to check the old connection.
-            if ($this->isConnected() || $args[0] === 'ECHO') {
-                throw $e;
-            }
-            $this->restore();
-            return $this->exchangeWithoutReconnect($args, $age);
-        }
+        // phpredis 5 also reconnects in the middle of a reply, and then waits for the rest: for a string, forever. An
+        // ECHO has the purpose to check the old connection. Other commands need phpredis to replace an idle connection
+        // that has died, which it does before it sends them.
+        $needsNoReconnect = $this->isRepeated || $args[0] === 'ECHO';
+        return $needsNoReconnect && $this->settings?->complete && \defined('Redis::OPT_MAX_RETRIES')
+            ? $this->exchangeWithoutReconnect($args, $age)
+            : $this->exchange($args, $age);
+    }
+
+    /** Whether the client's timeout for a reply has passed since that hrtime(). */
+    public function hasTimedOut(int|float $start): bool
+    {
+        $timeout = $this->settings?->readTimeout ?: (float) ini_get('default_socket_timeout');
+        return $timeout > 0 && (hrtime(true) - $start) / 1e9 >= $timeout - 0.001;
+    }
+
+    /** Whether the client has given up its connection, and its settings for a new one are unknown. */
+    public function isBeyondRepair(): bool
+    {
+        return !$this->settings?->complete && !$this->isConnected();
     }
 
     /** Whether the connection may hold an unread reply, because one of the application's commands timed out. */
@@ -70,7 +69,7 @@ final class PhpRedis
         try {
             $this->redis->close();
             $this->restore();
-        } catch (\RedisException) {
+        } catch (\RedisException | \ErrorException) {
             // The next command tries to reconnect again.
         }
     }
@@ -91,7 +90,6 @@ final class PhpRedis
     private function exchange(array $args, ?\Closure $age): mixed
     {
         $redis = $this->redis;
-        $timeout = $redis->getReadTimeout() ?: (float) ini_get('default_socket_timeout');
         $redis->clearLastError();
         $start = hrtime(true);
         try {
@@ -108,9 +106,8 @@ final class PhpRedis
             return $error;
         }
         // A reply that breaks off within a line comes back as null, or as the part that has arrived.
-        $hasTimedOut = $timeout > 0 && (hrtime(true) - $start) / 1e9 >= $timeout - 0.001;
-        if ($reply === null || $hasTimedOut) {
-            throw new \RedisException('The reply is incomplete');
+        if ($reply === null || $this->hasTimedOut($start)) {
+            throw new \RedisException(Connection::INCOMPLETE);
         }
         if ($reply !== false) {
             return $reply;
@@ -141,7 +138,7 @@ final class PhpRedis
                     throw new \RedisException('The database cannot be selected');
                 }
             }
-        } catch (\RedisException $e) {
+        } catch (\RedisException | \ErrorException $e) {
             $this->redis->close();
             throw $e;
         }
@@ -151,6 +148,10 @@ final class PhpRedis
     /** Whether the client is connected. The check reopens a closed connection, but not a lost one. */
     private function isConnected(): bool
     {
-        return $this->redis->getHost() !== false;
+        try {
+            return $this->redis->getHost() !== false;
+        } catch (\ErrorException) {
+            return false; // The application's error handler has thrown the warning of a failed TLS handshake.
+        }
     }
 }

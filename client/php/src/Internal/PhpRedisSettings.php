@@ -10,15 +10,17 @@ final class PhpRedisSettings
     /** Whether the connection was closed and still has to be restored. */
     public bool $pending = false;
     public readonly int $database;
-    /** Whether all settings are known. phpredis hides its TLS options, so a reconnect could fall back to plain text. */
+    public readonly float $readTimeout;
+    /** Whether all settings are known. Without its TLS options, a reconnect could fall back to plain text. */
     public readonly bool $complete;
     /** Whether any stream's last read timed out. phpredis does not reveal which stream is its own. */
     public readonly bool $timedOut;
 
     /** @var list<mixed> */
     private readonly array $address;
-    private readonly float $readTimeout;
     private readonly mixed $auth;
+    /** @var array<string, mixed>|null */
+    private readonly ?array $tls;
     /** @var array<int, mixed> */
     private array $options;
 
@@ -28,14 +30,17 @@ final class PhpRedisSettings
         $this->address = [$redis->getHost(), $redis->getPort(), $redis->getTimeout()];
         $this->readTimeout = $redis->getReadTimeout();
         $this->auth = $redis->getAuth();
-        $hasTls = false;
+        $tlsStreams = [];
         $timedOut = false;
         foreach (get_resources('stream') + get_resources('persistent stream') as $stream) {
             $state = @stream_get_meta_data($stream);
-            $hasTls = $hasTls || isset($state['crypto']);
+            if (isset($state['crypto'])) {
+                $tlsStreams[] = $stream;
+            }
             $timedOut = $timedOut || !empty($state['timed_out']);
         }
-        $this->complete = !$hasTls;
+        $this->tls = $tlsStreams ? $this->tlsOptions($tlsStreams) : null;
+        $this->complete = !$tlsStreams || $this->tls !== null;
         $this->timedOut = $timedOut;
     }
 
@@ -43,7 +48,8 @@ final class PhpRedisSettings
     public function connect(\Redis $redis): void
     {
         $this->options ??= self::optionsOf($redis);
-        $context = $this->auth ? [['auth' => $this->auth]] : [];
+        $context = array_filter(['auth' => $this->auth, 'stream' => $this->tls]);
+        $context = $context ? [$context] : [];
         $redis->connect(...[...$this->address, null, 0, max(0, $this->readTimeout), ...$context]);
         foreach ($this->options as $option => $value) {
             // The value of OPT_SCAN is a set of flags, which are set one by one.
@@ -54,6 +60,31 @@ final class PhpRedisSettings
                 }
             }
         }
+    }
+
+    /**
+     * Returns the client's TLS options, which phpredis hides, from its stream. Returns null unless its host names TLS,
+     * and all streams to its port have the same options. A pooled connection has lost them with its first request.
+     *
+     * @param list<resource> $streams those that use TLS
+     * @return array<string, mixed>|null
+     */
+    private function tlsOptions(array $streams): ?array
+    {
+        [$host, $port] = $this->address;
+        if (!preg_match('/^(tls|ssl)[\w.]*:/', $host)) {
+            return null;
+        }
+        $found = null;
+        foreach ($streams as $stream) {
+            if (str_ends_with((string) stream_socket_get_name($stream, true), ":$port")) {
+                $options = stream_context_get_options($stream)['ssl'] ?? [];
+                if (!$options || $options !== ($found ??= $options)) {
+                    return null;
+                }
+            }
+        }
+        return $found;
     }
 
     /** @return array<int, mixed> */

@@ -38,6 +38,21 @@ final class Predis
         return $failed ? new StoreException($reply) : $reply;
     }
 
+    /** Whether the client's timeout for a reply has passed since that hrtime(). */
+    public function hasTimedOut(int|float $start): bool
+    {
+        $connection = $this->client->getConnection();
+        $parameters = method_exists($connection, 'getParameters') ? $connection->getParameters() : null;
+        $timeout = (float) ($parameters?->read_write_timeout ?? ini_get('default_socket_timeout'));
+        return $timeout > 0 && (hrtime(true) - $start) / 1e9 >= $timeout - 0.001;
+    }
+
+    /** Always false: Predis connects again at the next command. */
+    public function isBeyondRepair(): bool
+    {
+        return false;
+    }
+
     /** Always false: Predis closes its connection after every failure, so a timeout leaves no unread reply. */
     public function isSuspect(): bool
     {

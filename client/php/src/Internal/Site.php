@@ -70,8 +70,7 @@ final class Site
     }
 
     /**
-     * Sends `SESSION.<command> id ... NS namespace`. A lost reply throws at once, because not every such command can
-     * be repeated, and a failed read or save leaves the browser's id valid.
+     * Sends `SESSION.<command> id ... NS namespace`, which Connection::call() repeats if that is safe.
      *
      * @param list<string|int> $options
      * @param (\Closure(mixed): ?bool)|null $expected see Connection::call()
@@ -83,7 +82,7 @@ final class Site
 
     /**
      * Sends PUT or ROTATE, which fails with REVOKED if `$user` was logged out everywhere after `$since`. Unlike
-     * call(), this retries once after a lost reply, because only that reply confirms the browser's new id.
+     * call(), this also retries after a long timeout, because only the reply confirms the browser's new id.
      *
      * @param list<string|int> $args
      * @param RequestStart|int|null $since the request's start, or the login time in Unix milliseconds
