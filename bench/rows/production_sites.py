@@ -18,6 +18,7 @@ from sites import Cluster, SentinelSite
 
 ACCOUNT = "shop"
 PEERS_RIGHTS = "+@read +@write +@connection -@dangerous ~sess:*"
+PEERS_TIMING = "inter 1s rise 1 fall 3"
 # The usual way to find the primary behind HAProxy. All else is as in Cloakroom's haproxy.cfg.
 PEERS_CHECK = r"""
     option tcp-check
@@ -27,7 +28,7 @@ PEERS_CHECK = r"""
     tcp-check expect string role:master
     tcp-check send QUIT\r\n
     tcp-check expect string +OK
-    default-server check check-ssl verify none inter 1s rise 1 fall 3
+    default-server check check-ssl verify none {timing}
 """
 # Checks use OpenSSL's default key exchange, as the TLS rows do, whichever one the machine prefers.
 # HAProxy 2.6 has no option for that.
@@ -77,7 +78,9 @@ class Proxy:
             raise RuntimeError(f"haproxy.cfg names servers that are not the site's: {unknown}")
         self.keys, port = keys, servers.free_port()
         path = keys.folder / "haproxy.cfg"
-        path.write_text(re.sub(r"(?m)^( *bind) .*", rf"\1 127.0.0.1:{port}", config), "utf-8")
+        own = {"6379": port, "9122": servers.free_port()}
+        path.write_text(re.sub(r"(?m)(^ *bind 127\.0\.0\.1:|addr 127\.0\.0\.1 port )(\d+)",
+                               lambda found: f"{found[1]}{own[found[2]]}", config), "utf-8")
         program = shutil.which("haproxy", path=f"{os.environ['PATH']}:/usr/sbin") or "haproxy"
         (keys.folder / "openssl.cnf").write_text(KEY_EXCHANGE, "ascii")
         command = ["env", f"OPENSSL_CONF={keys.folder}/openssl.cnf", program, "-f", str(path)]
@@ -116,23 +119,23 @@ class ProductionCluster(Cluster):
         nodes[0].call("ACL", "SETUSER", *keys.account(rights_in_guide()))
         config = proxy_config()
         for number, node in enumerate(nodes, 1):
-            config = config.replace(f"10.0.0.{number}:6379",
-                                    f"127.0.0.1:{node.port} port {node.admin_port}")
+            config = config.replace(f"10.0.0.{number}:6379", f"127.0.0.1:{node.port}")
             config = config.replace(f"10.0.0.{number}:9121", f"127.0.0.1:{node.admin_port}")
         self.proxy = Proxy(stack, keys, config)
 
 
 class ProductionSentinelSite(SentinelSite):
     def __init__(self, stack: contextlib.ExitStack, binary: str, *settings: str,
-                 options: tuple[str, ...]) -> None:
+                 options: tuple[str, ...], rights: str = PEERS_RIGHTS,
+                 timing: str = PEERS_TIMING) -> None:
         self.keys = Secrets(stack)
         password = self.keys.passwords["default"]
         super().__init__(stack, binary, *settings, f"auth-pass {self.NAME} {password}",
                          options=(*options, "--masterauth", password,
-                                  "--user", *self.keys.account(PEERS_RIGHTS)))
+                                  "--user", *self.keys.account(rights)))
         self.proxy = Proxy(stack, self.keys, "".join([
             proxy_config().partition("    option httpchk")[0],
-            PEERS_CHECK.format(password=password),
+            PEERS_CHECK.format(password=password, timing=timing),
             *(f"    server primary{number} 127.0.0.1:{port}\n"
               for number, port in enumerate(self.ports[:3], 1))]))
 
