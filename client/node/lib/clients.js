@@ -1,20 +1,30 @@
 // Hides the differences between node-redis and ioredis, and between their client types.
 'use strict';
-const { withRealImmediate } = require('./clock');
+const { monotonicNow, withRealImmediate } = require('./clock');
 const { singleton } = require('./singleton');
 const { close, withSpare } = require('./spare');
+const { primaryFinder } = require('./topology');
 
 /**
  * @typedef {object} Driver
  * @property {(key: string | undefined, args: string[]) => Promise<any>} send sends a command that
  *   changes data at most once. `key` selects the shard.
  * @property {() => void} [abandon] stops using the connection, if the client has a single one
+ * @property {(listener: (error: Error) => void) => void} [onBreak] reports that this connection has
+ *   broken, after which the client may hold its unanswered commands back
+ * @property {() => void} [findPrimaries] makes a cluster-aware client look for a failover
  * @property {number} [timeoutMs] the client's command timeout, which node-redis does not apply to
- *   replies
+ *   replies, nor ioredis to queued commands
  */
 
-const SAFE_TO_RESEND =
-  /^(ID\..*|ECHO|get|set|del|ttl)$|\.(GET|LOAD|FIND|LIST|SCAN|CHECK|COUNT|STATS|WHY|ENDED|TOUCH)$/;
+// The timeout for a client that has none.
+const DEFAULT_TIMEOUT_MS = 5000;
+
+const READS = /\.(GET|LOAD|READ|FIND|LIST|SCAN|CHECK|COUNT|STATS|WHY|ENDED|POLICY)$/;
+const HARMLESS = /^(ID\..*|SESSION\.TOUCH|ECHO|get|set|del|ttl)$/;
+
+/** Whether a command may run again at any later time. @param {string} name */
+const isSafeToResend = (name) => READS.test(name) || HARMLESS.test(name);
 
 // node-redis's argument `isReadonly`. Sessions are never read from a replica.
 const ON_PRIMARY = false;
@@ -40,12 +50,13 @@ const promising = (client) => (client.options?.legacyMode ? client.v4 : client);
  * even timed-out ones. No option disables that per command, so the command fails and a PING is sent
  * in its place.
  * @param {any} client @param {any} command
+ * @param {() => boolean} isStale whether it is too late for a command that has waited in a queue
  */
-function sendAtMostOnce(client, command) {
+function sendAtMostOnce(client, command, isStale) {
   const { toWritable, reject: fail } = command;
   let mayWrite = true;
   command.toWritable = (/** @type {unknown} */ socket) => {
-    if (!mayWrite) {
+    if (!mayWrite || isStale()) {
       fail(new Error(`the connection closed before the reply to ${command.name}`));
       return '*1\r\n$4\r\nPING\r\n';
     }
@@ -62,11 +73,11 @@ function sendAtMostOnce(client, command) {
   return reply.finally(() => { mayWrite = false; });
 }
 
-/** @param {any} client @param {string[]} args */
-function ioredisSend(client, args) {
+/** @param {any} client @param {string[]} args @param {() => boolean} isStale */
+function ioredisSend(client, args, isStale) {
   const sendCommand = (/** @type {any} */ command) => {
-    if (SAFE_TO_RESEND.test(command.name)) return client.sendCommand(command);
-    return sendAtMostOnce(client, command);
+    if (isSafeToResend(command.name)) return client.sendCommand(command);
+    return sendAtMostOnce(client, command, isStale);
   };
   // Run `call` on a stub client to capture the command object, which a pipeline would hide.
   const { keyPrefix, showFriendlyErrorStack } = client.options;
@@ -76,11 +87,14 @@ function ioredisSend(client, args) {
 /**
  * Sends a command through a single-server client.
  * @param {any} client @param {string[]} args
+ * @param {AbortSignal} [signal] withdraws a write that the client has not sent yet
  * @returns {Promise<any>}
  */
-function sendToNode(client, args) {
-  if (isIoredis(client)) return ioredisSend(client, args);
-  return withRealImmediate(() => promising(client).sendCommand(args, plain));
+function sendToNode(client, args, signal) {
+  if (isIoredis(client)) return ioredisSend(client, args, () => Boolean(signal?.aborted));
+  // node-redis 4 ignores this option. Its own, `signal`, corrupts its queue after the write.
+  const options = signal && !isSafeToResend(args[0]) ? { ...plain, abortSignal: signal } : plain;
+  return withRealImmediate(() => promising(client).sendCommand(args, options));
 }
 
 /** Whether the client is connected or trying to connect. @param {any} client */
@@ -167,27 +181,47 @@ function subscribe(copy, channel, listener) {
 
 /** @param {any} client @returns {Driver} */
 function ioredisDriver(client) {
-  if (client.isCluster) return { send: (_, args) => ioredisSend(client, args) };
+  if (client.isCluster) {
+    const timeoutMs = client.options.redisOptions?.commandTimeout ?? DEFAULT_TIMEOUT_MS;
+    return {
+      send(_, args) {
+        const staleAt = monotonicNow() + (timeoutMs || Infinity);
+        return ioredisSend(client, args, () => monotonicNow() > staleAt);
+      },
+      findPrimaries: primaryFinder(client),
+      timeoutMs,
+    };
+  }
   return withSpare(client, {
-    send: ioredisSend,
+    send: sendToNode,
     isOpen,
     duplicate: () => duplicateNode(client),
     reconnect: () => client.disconnect(/* reconnect */ true),
     isConnecting: ['connecting', 'connect'].includes(client.status),
-    hasOfflineQueue: client.options.enableOfflineQueue,
-    timeoutMs: client.options.commandTimeout,
+    isSoundAfterReconnect: true,
+    timeoutMs: client.options.commandTimeout ?? DEFAULT_TIMEOUT_MS,
   });
 }
 
 /** @param {any} client @returns {Driver} */
 function nodeRedisDriver(client) {
   if ('masters' in client) {
-    return { send: (key, args) => client.sendCommand(key, ON_PRIMARY, args, plain) };
+    const { commandOptions, defaults } = client._options ?? {};
+    const timeoutMs =
+      commandOptions?.timeout ?? defaults?.commandOptions?.timeout ?? DEFAULT_TIMEOUT_MS;
+    // The option withdraws a write that is still queued when its caller gives up.
+    const forWrites = { ...plain, timeout: timeoutMs };
+    return {
+      send: (key, args) => (
+        client.sendCommand(key, ON_PRIMARY, args, isSafeToResend(args[0]) ? plain : forWrites)),
+      findPrimaries: primaryFinder(client),
+      timeoutMs,
+    };
   }
   if ('getMasterNode' in client) {
     return {
       send(_, args) {
-        if (SAFE_TO_RESEND.test(args[0])) return client.sendCommand(ON_PRIMARY, args, plain);
+        if (isSafeToResend(args[0])) return client.sendCommand(ON_PRIMARY, args, plain);
         // Hide connection errors from a Sentinel client, which would resend the command.
         return new Promise((resolve, reject) => {
           client._execute(ON_PRIMARY, (/** @type {any} */ node) => node.sendCommand(args, plain)
@@ -207,29 +241,21 @@ function nodeRedisDriver(client) {
     if (spare) driver.leave(spare);
   };
   const driver = withSpare(client, {
-    send(target, args) {
+    send(target, args, signal) {
       const asking = learnDatabase(client, dropSpare);
-      if (asking && target === client) return asking.then(() => sendToNode(target, args));
-      return sendToNode(target, args);
+      if (asking && target === client) return asking.then(() => sendToNode(target, args, signal));
+      return sendToNode(target, args, signal);
     },
     isOpen,
     duplicate: () => (spare = duplicateNode(client)),
     reconnect: () => close(client).then(() => client.connect()),
     isConnecting: client.isReady === false,
-    hasOfflineQueue: !client.options?.disableOfflineQueue,
-    timeoutMs: client.options?.commandOptions?.timeout,
-  });
-  if (!client.destroy) {
     // When node-redis 4 reconnects, its parser keeps a partly read reply and completes it with the
     // next one, which would give one user another's session.
-    let wasReady = client.isReady;
-    client.on('ready', () => { wasReady = true; });
-    for (const event of ['reconnecting', 'end']) {
-      client.on(event, () => {
-        if (wasReady) driver.leave(client);
-      });
-    }
-  }
+    isSoundAfterReconnect: Boolean(client.destroy),
+    timeoutMs: client.options?.commandOptions?.timeout ?? DEFAULT_TIMEOUT_MS,
+  });
+  if (!client.destroy) client.on('end', () => driver.leave(client));
   return driver;
 }
 
@@ -258,5 +284,6 @@ function lazyClient(client, namespace) {
 }
 
 module.exports = {
-  driverOf, duplicate, isErrorReply, isIoredis, isOpen, isReady, lazyClient, sendToNode, subscribe,
+  driverOf, duplicate, isErrorReply, isIoredis, isOpen, isReady, isSafeToResend, lazyClient,
+  sendToNode, subscribe,
 };

@@ -7,7 +7,8 @@
 'use strict';
 const { randomUUID } = require('node:crypto');
 const { isErrorReply } = require('./clients');
-const { clearTimeout, setTimeout } = require('./clock');
+const { clearInterval, clearTimeout, setInterval, setTimeout } = require('./clock');
+const { isTimeout } = require('./faults');
 
 /** @import { Driver } from './clients' */
 /**
@@ -24,6 +25,8 @@ const { clearTimeout, setTimeout } = require('./clock');
 
 // How long an unconfirmed reply waits for later replies before an ECHO checks the order.
 const ECHO_AFTER_MS = 5;
+// How long a command waits in a cluster before its primary is suspected to have failed.
+const SUSPECT_AFTER_MS = 500;
 
 class Connection {
   #driver;
@@ -37,13 +40,15 @@ class Connection {
   /** @param {Driver} driver */
   constructor(driver) {
     this.#driver = driver;
+    driver.onBreak?.((error) => this.#failAll(error));
   }
 
   /** @param {string | undefined} key @param {string[]} args @param {Recognize} [recognize]
    * @returns {Promise<any>} */
   send(key, args, recognize) {
-    const { send, abandon, timeoutMs } = this.#driver;
+    const { send, abandon, findPrimaries, timeoutMs } = this.#driver;
     const sent = send(key, args);
+    if (findPrimaries) return watchInCluster(sent, args[0], findPrimaries, timeoutMs);
     if (!abandon) return sent;
     return new Promise((resolve, reject) => {
       const call = { reject };
@@ -108,16 +113,49 @@ class Connection {
     const wasWaiting = this.#unanswered.delete(call);
     if (!wasWaiting) return;
     call.reject(error);
-    if (/timed out/i.test(error?.message)) this.#reset(error);
+    if (isTimeout(error)) this.#reset(error);
     else rejectAll(this.#unconfirmed, error);
   }
 
   /** @param {Error} error */
   #reset(error) {
-    rejectAll(this.#unconfirmed, error);
-    rejectAll(this.#unanswered, error);
+    this.#failAll(error);
     this.#driver.abandon?.();
   }
+
+  /** @param {Error} error */
+  #failAll(error) {
+    rejectAll(this.#unconfirmed, error);
+    rejectAll(this.#unanswered, error);
+  }
+}
+
+/**
+ * Limits the wait for a cluster-aware client's reply, and looks for a new primary while the reply
+ * is late, or if it is lost. A primary that is only busy keeps its connection.
+ * @param {Promise<any>} sent @param {string} name
+ * @param {() => void} findPrimaries @param {number} [timeoutMs]
+ */
+function watchInCluster(sent, name, findPrimaries, timeoutMs) {
+  return new Promise((resolve, reject) => {
+    const suspicion = setInterval(findPrimaries, SUSPECT_AFTER_MS);
+    const timer = timeoutMs ? setTimeout(() => fail(new Error(`${name} timed out`)), timeoutMs)
+      : undefined;
+    function stopTimers() {
+      clearInterval(suspicion);
+      clearTimeout(timer);
+    }
+    /** @param {unknown} error */
+    function fail(error) {
+      stopTimers();
+      if (!isErrorReply(error)) findPrimaries();
+      reject(error);
+    }
+    sent.then((reply) => {
+      stopTimers();
+      resolve(reply);
+    }, fail);
+  });
 }
 
 /** @param {Set<Call>} calls @param {unknown} error */

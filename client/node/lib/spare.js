@@ -1,23 +1,27 @@
-// Switches to a duplicate of the application's Redis client after its connection times out. Closing
-// that connection instead would make the application's own commands fail or run twice.
+// Switches to a duplicate of the application's Redis client when its connection times out or
+// breaks. Closing a connection that has timed out would make the application's own commands fail or
+// run twice. And a client that reconnects by itself holds commands back for as long as it likes.
 'use strict';
+const { setMaxListeners } = require('node:events');
 const { setImmediate, sleep } = require('./clock');
+const { failAs } = require('./faults');
 
 /** @import { Driver } from './clients' */
 /**
  * @typedef {object} Library
- * @property {(client: any, args: string[]) => Promise<any>} send
+ * @property {(client: any, args: string[], signal?: AbortSignal) => Promise<any>} send after the
+ *   signal, the client must not send a write that it has queued
  * @property {(client: any) => boolean} isOpen whether the client is connected or connecting
  * @property {() => any} duplicate creates a client that neither reconnects nor keeps the process
  *   alive
  * @property {() => unknown} reconnect reconnects the application's client
  * @property {boolean} isConnecting
- * @property {boolean} hasOfflineQueue
- * @property {number} [timeoutMs]
+ * @property {boolean} isSoundAfterReconnect whether the store can return to that client
+ * @property {number} timeoutMs
  */
-/** @typedef {{client?: any, connecting?: Promise<void>}} Slot */
+/** @typedef {{client?: any, connecting?: Promise<void>, left: AbortController}} Slot */
 
-const RECONNECT_PAUSE_MS = 100;
+const RECONNECT_PAUSE_MS = 50;
 
 /** @param {any} client */
 async function close(client) {
@@ -27,15 +31,25 @@ async function close(client) {
   } catch { /* The client was already closed. */ }
 }
 
+/** @param {any} [client] @returns {Slot} */
+function newSlot(client) {
+  const left = new AbortController();
+  setMaxListeners(0, left.signal);
+  return { client, left };
+}
+
 /** @param {any} client @param {Library} library
  * @returns {Driver & {leave: (only: unknown) => void}} */
 function withSpare(client, library) {
-  const { send, isOpen, duplicate, reconnect, isConnecting, hasOfflineQueue, timeoutMs } = library;
-  /** @type {Slot} */
-  let current = { client };
+  const { send, isOpen, duplicate, reconnect, isConnecting, timeoutMs } = library;
+  let current = newSlot(client);
+  // Whether the application's client has a connection that the store has not left.
+  let hasReconnected = false;
+  /** @type {((error: Error) => void) | undefined} */
+  let onBreak;
   // An application may accept requests before its client has connected, so that it can start during
   // an outage. Make these requests wait for the first connection attempt, up to their timeout.
-  if (isConnecting && !hasOfflineQueue && timeoutMs) {
+  if (isConnecting) {
     const first = current;
     first.connecting = new Promise((resolve) => {
       for (const event of ['ready', 'reconnecting', 'end']) client.once(event, resolve);
@@ -44,8 +58,10 @@ function withSpare(client, library) {
 
   /** Abandons the given client's connection, unless another client has already replaced it. */
   function leave(only = current.client) {
+    if (only === client) hasReconnected = false;
     if (!only || only !== current.client) return;
-    current = {};
+    current.left.abort();
+    current = newSlot();
     if (only !== client) close(only);
   }
 
@@ -59,22 +75,27 @@ function withSpare(client, library) {
 
   /** @param {Slot} slot */
   async function connect(slot) {
-    while (slot === current) {
-      try {
-        slot.client = duplicate().on('error', () => {});
-        await slot.client.connect();
-        if (slot !== current) close(slot.client);
-        return;
-      } catch (error) {
-        close(slot.client);
-        if (!hasOfflineQueue || !isOpen(client)) throw error;
-      }
-      await sleep(RECONNECT_PAUSE_MS, undefined, { ref: false });
+    try {
+      slot.client = duplicate().on('error', () => {});
+      await slot.client.connect();
+      if (slot !== current) close(slot.client);
+    } catch (error) {
+      close(slot.client);
+      await sleep(RECONNECT_PAUSE_MS); // The commands that arrive meanwhile share this failure.
+      throw error;
     }
   }
 
+  client.on('ready', () => { hasReconnected = library.isSoundAfterReconnect; });
+  client.on('reconnecting', () => {
+    const hasSent = current.client === client && !current.connecting;
+    leave(client);
+    if (hasSent) onBreak?.(new Error('the connection closed before the reply'));
+  });
   client.on('end', () => setImmediate(() => {
-    if (!isOpen(client)) leave();
+    if (isOpen(client)) return;
+    leave(client);
+    leave();
   }));
   return {
     leave,
@@ -82,20 +103,26 @@ function withSpare(client, library) {
       if (current.client === client) checkOrder().catch(() => {});
       leave();
     },
+    onBreak(listener) {
+      onBreak = listener;
+    },
     timeoutMs,
     send(_, args) {
       // Let a closed client fail with its library's usual error.
-      if (!isOpen(client)) return Promise.resolve().then(() => send(client, args));
+      if (!isOpen(client)) {
+        return Promise.resolve().then(() => send(client, args)).catch(failAs('closed'));
+      }
       const slot = current;
       if (!slot.connecting && !(slot.client && isOpen(slot.client))) {
-        slot.connecting = connect(slot).finally(() => { slot.connecting = undefined; });
+        if (hasReconnected) slot.client = client;
+        else slot.connecting = connect(slot).finally(() => { slot.connecting = undefined; });
       }
       const ifCurrent = (/** @type {unknown} */ reply) => {
         if (slot !== current) throw new Error(`the connection closed during ${args[0]}`);
         return reply;
       };
-      const sendNow = () => send(slot.client, args).then(ifCurrent);
-      if (slot.connecting) return slot.connecting.then(ifCurrent).then(sendNow);
+      const sendNow = () => send(slot.client, args, slot.left.signal).then(ifCurrent);
+      if (slot.connecting) return slot.connecting.then(ifCurrent).then(sendNow, failAs('unsent'));
       return sendNow();
     },
   };

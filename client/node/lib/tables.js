@@ -1,7 +1,8 @@
 // Wrappers for the ID.*, USER.* and FRIEND.* commands, documented in index.d.ts.
 'use strict';
 const { asOwnRevocation } = require('./core/scope');
-const { counted, hasCode, option, pages, record, sender } = require('./link');
+const { counted, hasCode, option, pages, record } = require('./link');
+const { retryingSender } = require('./retry');
 
 /** @import * as api from '../index' */
 /** @import { Arg } from './link' */
@@ -12,7 +13,7 @@ class Ids {
 
   /** @param {api.Client} client */
   constructor(client) {
-    this.#send = sender(client);
+    this.#send = retryingSender(client);
   }
 
   /** @type {api.Ids['next']} */
@@ -65,7 +66,7 @@ class Table {
 
   /** @param {api.Client} client @param {string} family @param {string} namespace */
   constructor(client, family, namespace) {
-    this.#send = sender(client);
+    this.#send = retryingSender(client);
     this.#family = family;
     this.#namespace = namespace;
   }

@@ -62,7 +62,7 @@ for (const kind of Object.keys(CLIENTS)) {
     const [ana, bob] = [await after(put({ cart: 1 }), login('ana')), await after(login('bob'))];
     for (const length of [-3, -12, 15]) {
       proxy.spoil('SESSION.GET', (socket, reply) => socket.end(reply.subarray(0, length)));
-      await bob.run(read);
+      assert.deepEqual(await bob.run(read), { passport: { user: 'bob' } });
       assert.deepEqual(await ana.run(read), ANA);
     }
   });
@@ -72,10 +72,11 @@ for (const kind of Object.keys(CLIENTS)) {
     const reconnected = new Promise((resolve) => client.once('ready', resolve));
     const ana = await after(put({ cart: 1 }), login('ana'));
     const gone = await after(login('cy'), (req) => call(req.session, 'destroy'));
-    for (const next of [await after(login('bob')), gone]) {
+    const bob = await after(login('bob'));
+    for (const [next, data] of [[bob, { passport: { user: 'bob' } }], [gone, {}]]) {
       const swallowed = proxy.spoil('SESSION.GET', swallow);
-      await Promise.all([ana.run(read), swallowed.then(() => next.run(read))]);
-      assert.deepEqual([ana.status, next.status], [500, 500]);
+      const seen = await Promise.all([ana.run(read), swallowed.then(() => next.run(read))]);
+      assert.deepEqual(seen, [ANA, data]);
       await reconnected;
       assert.equal(await own(client, 'ECHO', 'mine'), 'mine');
       assert.deepEqual(await ana.run(read), ANA);

@@ -1,33 +1,17 @@
 // Sends the session commands of one namespace, and retries those that are safe to repeat.
 'use strict';
-const { monotonicNow, sleep } = require('../clock');
 const { tokenOf } = require('../ids');
-const { CloakroomError, hasCode, record, sender, text, unless } = require('../link');
+const { record, sender, text, unless } = require('../link');
+const { isLostReply, withRetries } = require('../retry');
 const { AuthAge } = require('./auth-age');
 
 /** @import { Recognize } from '../connection' */
 /** @import { Arg } from '../link' */
 /** @import { Login } from './auth-age' */
+/** @typedef {{login?: Login, servesWrite?: boolean}} CallOptions */
 
-// The commands that have the same effect when they are sent again after a lost reply.
-const IDEMPOTENT = ['PUT', 'SET', 'ROTATE', 'DESTROY', 'LOAD', 'SAVE', 'UPDATE', 'SECRET'];
-const RETRY_FOR_MS = 3000;
-const RETRY_PAUSE_MS = 20;
 // The position of NOREUSE in `SESSION.ROTATE token TO id NOREUSE`.
 const NOREUSE_AT = 4;
-
-/**
- * Whether a command may have taken effect although it has failed: the connection broke or timed out
- * before the reply, or the server itself cannot tell.
- * @param {unknown} error
- */
-const isLostReply = (error) => !(error instanceof CloakroomError) || error.code === 'UNCERTAIN';
-
-/** @param {string} name @param {unknown} error */
-function mayRetry(name, error) {
-  if (isLostReply(error)) return IDEMPOTENT.includes(name);
-  return hasCode(error, 'TRYAGAIN');
-}
 
 /**
  * Prepares a command for its retry after a lost reply. If the first ROTATE has taken effect, the
@@ -76,19 +60,19 @@ class Commands {
    */
   issue(name, args, login) {
     const all = name === 'ROTATE' ? [...args, 'NS', this.namespace] : [this.namespace, ...args];
-    return this.call(name, args[0], all, undefined, login);
+    return this.call(name, args[0], all, undefined, { login });
   }
 
   /**
    * Sends SESSION.LOAD or SESSION.SAVE, whose replies begin with the session id.
    * @param {string} name @param {string} id
-   * @param {Arg[]} args @param {Login} [login]
+   * @param {Arg[]} args @param {CallOptions} [options]
    */
-  onId(name, id, args = [], login = undefined) {
+  onId(name, id, args = [], options = undefined) {
     return this.call(name, id, [this.namespace, id, ...args], (reply) => {
       if (!Array.isArray(reply)) return undefined;
       return reply[0] === id && (reply.length === 2) === (name === 'SAVE');
-    }, login);
+    }, options);
   }
 
   /**
@@ -120,25 +104,18 @@ class Commands {
   }
 
   /**
-   * Sends a command. After a lost reply it repeats an idempotent one for up to RETRY_FOR_MS, which
-   * is the first half of the rule "a lost reply logs nobody out". failures.js has the second half.
+   * Sends a command. After a lost reply it repeats a read or an idempotent write, which is the
+   * first half of the rule "a lost reply logs nobody out". failures.js has the second half.
    * @param {string} name @param {Arg | undefined} key @param {Arg[]} args
-   * @param {Recognize} [recognize] @param {Login} [login]
+   * @param {Recognize} [recognize] @param {CallOptions} [options]
    */
-  async call(name, key, args, recognize, login) {
+  async call(name, key, args, recognize, { login, servesWrite } = {}) {
     const command = [`SESSION.${name}`, ...args.map(text)];
-    let giveUpAt;
-    for (let isRetry = false; ; isRetry = true) {
-      try {
-        if (login) return await this.#authAge.send({ ...login, isRetry }, key, command, recognize);
-        return await this.#send(key, command, recognize);
-      } catch (error) {
-        giveUpAt ??= monotonicNow() + RETRY_FOR_MS;
-        if (!mayRetry(name, error) || monotonicNow() > giveUpAt) throw error;
-        if (isLostReply(error)) allowRepeat(command);
-      }
-      await sleep(RETRY_PAUSE_MS);
-    }
+    return withRetries(command[0], (failure) => {
+      if (failure && isLostReply(failure)) allowRepeat(command);
+      if (!login) return this.#send(key, command, recognize);
+      return this.#authAge.send({ ...login, isRetry: Boolean(failure) }, key, command, recognize);
+    }, servesWrite);
   }
 }
 

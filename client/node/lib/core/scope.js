@@ -13,6 +13,7 @@ const { singleton } = require('../singleton');
  * @property {boolean} [hasBegunLogin] whether the request has called `beginLogin`
  * @property {Map<string, number>} [revoked] the time of the request's latest revocation, by
  *   namespace and user
+ * @property {number} [gaveUpAt] when a command of the request last ran out of time for retries
  * @property {Scope} [outer] the enclosing context, whose revocations this one inherits
  * @property {import('./session').Session} [session] the request's session, in a managed store
  * @property {object} [explicit] the application's view of that session, in the adapters

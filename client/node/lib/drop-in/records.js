@@ -216,10 +216,10 @@ class Records {
   }
 
   /** Reads a session, first migrating it from its connect-redis key if necessary.
-   * @param {string} id */
-  load(id) {
+   * @param {string} id @param {boolean} [servesWrite] see `find` */
+  load(id, servesWrite = true) {
     const { oldKeys } = this;
-    const finding = this.find(id);
+    const finding = this.find(id, servesWrite);
     if (!oldKeys) return finding;
     return finding.then((read) => {
       if (read.handle) return read;
@@ -270,7 +270,7 @@ class Records {
    */
   async save(id, idle, options, { login, seen } = {}) {
     const args = ['IDLE', idle, ...options, ...option('SEEN', seen)];
-    const reply = await this.sessions.onId('SAVE', keyOf(id), args, login);
+    const reply = await this.sessions.onId('SAVE', keyOf(id), args, { login });
     return reply?.[1];
   }
 
@@ -311,12 +311,15 @@ class Records {
   /**
    * Reads a session. The version is needed for the option SEEN, which a logout must omit. Without
    * the option `user` the store cannot recognize a logout, so it asks for no version.
-   * @param {string} id @returns {Promise<Read>}
+   * @param {string} id
+   * @param {boolean} [servesWrite] false for the read that opens a page. Any other outlasts a
+   *   timeout, because express-session's `regenerate` drops the session even if the store fails.
+   * @returns {Promise<Read>}
    */
-  async find(id) {
+  async find(id, servesWrite = true) {
     const options = this.hasUser ? ['WITHVERSION', 'WITHTTL'] : ['WITHTTL'];
     const read = emptyRead(id);
-    const reply = await this.sessions.onId('LOAD', keyOf(id), options);
+    const reply = await this.sessions.onId('LOAD', keyOf(id), options, { servesWrite });
     if (reply === null) return read;
     const [, idle, quietMs, handle, user] = reply;
     let at = 5;

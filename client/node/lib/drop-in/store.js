@@ -86,7 +86,7 @@ class DropInStore extends Store {
     const req = runningScope()?.req;
     const getting = async () => {
       if (this.#writing.has(id)) await this.#writing.get(id);
-      let read = await this.#records.load(id);
+      let read = await this.#records.load(id, /* servesWrite */ false);
       if (!read.handle) return null;
       let session = await this.#records.decode(read.fields);
       if (this.#records.hasUser && !read.user && await adopt(this.#records, read, session)) {

@@ -3,7 +3,8 @@
 const { createHash } = require('node:crypto');
 const { isIoredis } = require('../clients');
 const { isOwnId } = require('../ids');
-const { DISK_FULL, hasCode, sender } = require('../link');
+const { DISK_FULL, hasCode } = require('../link');
+const { retryingSender } = require('../retry');
 
 /** @import * as api from '../../index' */
 
@@ -44,7 +45,7 @@ class OldKeys {
     this.since = Math.floor(Number(options.since));
     if (!(this.since > 0)) throw new TypeError('takeOver.since must be the time of the switch');
     const owner = /** @type {any} */ (options.client ?? client);
-    const send = sender(owner);
+    const send = retryingSender(owner);
     // Only ioredis applies its option `keyPrefix` to raw commands.
     const outer = isIoredis(owner) ? '' : owner._keyPrefix ?? '';
     this.#call = (name, key, ...args) => send(outer + key, [name, outer + key, ...args]);
