@@ -19,6 +19,7 @@ import collection_rows
 import command_rows
 import durability_rows
 import express_rows
+import failover_rows
 import friend_rows
 import id_rows
 import large_rows
@@ -47,7 +48,7 @@ from logins import rows as login_rows
 ROW_FILES = [command_rows, collection_rows, script_rows, large_rows, throughput_rows, express_rows,
              web_rows, spring_rows, tls_rows, memory_rows, login_rows, pack_rows, pause_rows,
              durability_rows, replication_rows, cluster_rows, shard_rows, summary_rows, scale_rows,
-             id_rows, user_rows, friend_rows, shop_rows, site_rows]
+             id_rows, user_rows, friend_rows, shop_rows, site_rows, failover_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 3
 # The page compares with both of these, in this version or a later one.

@@ -30,6 +30,7 @@ sys.path.insert(0, str(LOAD))
 import bench  # noqa: E402
 import command_rows  # noqa: E402
 import curves  # noqa: E402
+import failover_rows  # noqa: E402
 import figures  # noqa: E402
 import one_row_or_two  # noqa: E402
 import page  # noqa: E402
@@ -556,6 +557,32 @@ class Orchestrator(unittest.TestCase):
         self.assertIn("| Disk writes", text)  # a tmpfs counts none
         for label in ("CPU, ms", "CPU while", "CPU of HAProxy", "RSS before", "Time to load"):
             self.assertRegex(text, rf"\| {label}[^|]*(\| [*0-9.,]+ ){{3}}\|")
+
+    def test_the_installed_sites_are_measured_while_the_primary_is_killed_and_frozen(self):
+        sites = {"Express": failover_rows.SITES["Express"]}
+        for name, site in failover_rows.SITES.items():
+            for row in web_rows.ROWS:
+                if row.name == f"{site.folder}-page":
+                    with contextlib.suppress(FileNotFoundError, subprocess.CalledProcessError):
+                        row.tools()
+                        sites[name] = site
+        self.assertIn("Flask", sites)
+        context = Context(bench.all_peers(None, []), 1, 0.001, quiet=True)
+        with unittest.mock.patch.object(failover_rows, "SITES", sites):
+            measured, _ = bench.measure(failover_rows.ROWS[0], context)
+            text = failover_rows.table(measured)
+        for name in sites:
+            self.assertRegex(text, rf"\| {name} \| [^|]+( \| [0-9,]+ / [0-9,]+){{4}} \|")
+            for peer in ("cloakroom", "redis"):  # no failover is faster than its timeout
+                self.assertGreater(measured[peer][f"{name} Frozen slowest_ms"][0], 400)
+
+    def test_a_page_that_fails_or_shows_no_user_counts_as_failed(self):
+        for answer, passes in [((200, b'{"user": "ana"}'), True), ((200, b'{"user": null}'), False),
+                               ((200, b"Warning"), False), ((500, b'{"user": "ana"}'), False),
+                               (TimeoutError(), False)]:
+            browser = unittest.mock.Mock()
+            browser.copy().receive.side_effect = [answer]
+            self.assertEqual(failover_rows.read_page(browser, 0)[0], passes, answer)
 
     def test_half_of_the_pages_of_the_production_site_extend_a_live_session(self):
         read_s, away, extensions, logouts = {}, set(), 0, 0
