@@ -8,7 +8,7 @@ from typing import Any
 import redis
 
 from ._clock import Age
-from ._redis_py import is_write
+from ._redis_py import is_write, we_repeat
 
 # Before redis-py 5.3, `get_connection` needs a command name.
 _POOL_ARGUMENTS = () if redis.VERSION >= (5, 3) else ("SESSION",)
@@ -25,7 +25,8 @@ def is_plain(client: Any) -> bool:
 
 
 def execute(pool: Any, command: Sequence[Any]) -> Any:
-    """Sends a command as UTF-8, and returns raw bytes. Writes ignore the client's `retry`."""
+    """Sends a command as UTF-8, and returns raw bytes. The client's `retry` applies only to a
+    command that is no write, and that we do not repeat ourselves."""
     def attempt() -> Any:
         try:
             connection.send_packed_command([b"".join(request)])
@@ -49,7 +50,7 @@ def execute(pool: Any, command: Sequence[Any]) -> Any:
             elif type(arg) is not bytes:
                 arg = connection.encoder.encode(arg)
             request.append(b"$%d\r\n%b\r\n" % (len(arg), arg))
-        if is_write(command[0]):
+        if we_repeat.get() or is_write(command[0]):
             return attempt()
         return connection.retry.call_with_retry(attempt, lambda error: None)
     finally:

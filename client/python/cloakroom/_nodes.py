@@ -8,12 +8,14 @@ from typing import Any
 
 import redis
 
-from ._redis_py import LOST, READS
+from ._redis_py import LOST, READS, we_repeat
 
 
 class _Client(redis.Redis):  # type: ignore[misc]
+    has_other_nodes = True
+
     def execute_command(self, *command: Any, **options: Any) -> Any:
-        if command[0] in READS:
+        if command[0] in READS and not we_repeat.get():
             with contextlib.suppress(*LOST):
                 return super().execute_command(*command, **options)
         return super().execute_command(*command, **options)

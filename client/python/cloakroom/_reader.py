@@ -65,7 +65,7 @@ class Reader(Issuer):
         self.due_within_s = None
         try:  # Unlike SESSION.TOUCH, a read needs no further permission, and works on a full disk.
             with contextlib.suppress(NoSession):
-                yield from self.store.on("GET", token, "NODATA", "FOLLOW", resend=False)
+                yield from self.store.on("GET", token, "NODATA", "FOLLOW")
         except CLIENT_ERRORS as error:
             warn("A session cannot be extended", error)
 
@@ -77,7 +77,7 @@ class Reader(Issuer):
             yield from self.extend()
         try:
             reply = yield from self.store.on("GET", self.token, "NODATA", "NOTOUCH", "WITHTTL",
-                                             "FOLLOW", resend=False)
+                                             "FOLLOW")
         except NoSession:
             return None
         if not reply:

@@ -1,10 +1,16 @@
-"""Collects the exception types of redis-py and its fork valkey-py. Also keeps both libraries from
-resending writes, and makes NEVER_DECODE work with hiredis."""
+"""Collects and classifies the errors of redis-py and its fork valkey-py. Also keeps both libraries
+from resending commands, and makes NEVER_DECODE work with hiredis."""
 
+import contextlib
+import contextvars
+import enum
 import functools
 import importlib
 import importlib.util
+import inspect
 import re
+import socket
+import ssl
 from types import SimpleNamespace
 from typing import Any
 
@@ -25,9 +31,14 @@ def _errors(*names: str) -> tuple[type[Exception], ...]:
 LOST = _errors("ConnectionError", "TimeoutError")
 CLIENT_ERRORS = _errors("RedisError", "ValkeyError")
 ERROR_REPLIES = _errors("ResponseError")
-TRY_AGAIN = _errors("TryAgainError")
 NO_PERMISSION = _errors("NoPermissionError")
 _POOL_FULL = _errors("MaxConnectionsError")
+_DENIED = _errors("AuthenticationError", "AuthorizationError", "ExternalAuthProviderError")
+_TIMEOUT = _errors("TimeoutError")
+_TRY_AGAIN = _errors("TryAgainError")
+_UNAVAILABLE = _errors("BusyLoadingError", "ClusterError", "SlotNotCoveredError",
+                       "RedisClusterUnreachableError")
+_UNAVAILABLE_TEXTS = "CLUSTERDOWN", "MASTERDOWN", "Redis Cluster cannot be connected"
 READS = {"SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED", "USER.GET", "USER.FIND",
          "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN", "SESSION.CHECK",
          "USER.COUNT", "SESSION.READ", "SESSION.SECRET"}
@@ -55,6 +66,105 @@ def is_memory_full(error: Exception) -> bool:
 def is_pool_full(error: Exception) -> bool:
     """Whether the command was not sent because all of the client's connections are in use."""
     return isinstance(error, _POOL_FULL) or str(error) == "Too many connections"
+
+
+class Failure(enum.Enum):
+    PERMANENT = "another attempt would fail in the same way"
+    MOVING = "the command has not run, because its session is moving to another shard"
+    UNAVAILABLE = "the command has not run, because the server is starting or has no primary"
+    LOST = "the connection has failed, or the primary behind it. The command may have run"
+    TIMEOUT = "the client has stopped waiting. The command may have run"
+
+
+def classify(error: Exception) -> Failure:
+    text = str(error)
+    # BlockingConnectionPool has waited for its own timeout when it says "No connection available".
+    if isinstance(error, _DENIED) or is_pool_full(error) or text == "No connection available.":
+        return Failure.PERMANENT
+    if isinstance(error, _TRY_AGAIN) or text.startswith("TRYAGAIN"):
+        return Failure.MOVING
+    if isinstance(error, _UNAVAILABLE) or text.startswith(_UNAVAILABLE_TEXTS):
+        return Failure.UNAVAILABLE
+    if isinstance(error, _TIMEOUT):
+        return Failure.TIMEOUT
+    is_lost = isinstance(error, LOST) or text.startswith("UNCERTAIN")
+    return Failure.LOST if is_lost else Failure.PERMANENT
+
+
+def is_wrong_address(error: BaseException) -> bool:
+    """Whether a connection error is one that a wrong host, port, path or certificate causes."""
+    return isinstance(error.__cause__ or error.__context__, (
+        ConnectionRefusedError, FileNotFoundError, socket.gaierror, ssl.SSLCertVerificationError))
+
+
+def is_cluster(client: object) -> bool:
+    return hasattr(client, "get_random_node")
+
+
+def has_other_nodes(client: object) -> bool:
+    """Whether the client turns to another node after a failure, as that of `any_node` does."""
+    return is_cluster(client) or hasattr(type(client), "has_other_nodes")
+
+
+# Whether this thread or task is sending a command that `Attempts` repeats.
+we_repeat = contextvars.ContextVar("cloakroom_repeats", default=False)
+
+
+@functools.cache
+def suspend_retries_while_we_repeat() -> None:
+    """Makes each `Retry` allow a single attempt while `we_repeat` is set. Its attempts would
+    multiply ours: by default, redis-py 8 makes 11 for a command, and 11 for each connection. It has
+    no option to turn them off for one command."""
+    for name in _LIBRARIES:
+        backoff = importlib.import_module(f"{name}.backoff").NoBackoff()
+        for module in ("retry", "asyncio.retry"):
+            retry_class = importlib.import_module(f"{name}.{module}").Retry
+            for method in ("call_with_retry", "get_retries"):
+                if hasattr(retry_class, method):
+                    original = getattr(retry_class, method)
+                    setattr(retry_class, method, _deferring_to(retry_class(backoff, 0), original))
+
+
+def _deferring_to(no_retry: object, method: Any) -> Any:
+    def call(retry: object, /, *args: Any, **options: Any) -> Any:
+        return method(no_retry if we_repeat.get() else retry, *args, **options)
+
+    async def acall(retry: object, /, *args: Any, **options: Any) -> Any:
+        return await method(no_retry if we_repeat.get() else retry, *args, **options)
+
+    return functools.wraps(method)(acall if inspect.iscoroutinefunction(method) else call)
+
+
+def stays_with_lost_primary(client: object) -> bool:
+    """Whether this is a cluster client of redis-py 4.3. It tries the same node five times before it
+    reloads its map of slots, and that often fails."""
+    return redis.VERSION < (4, 4) and is_cluster(client) and library_of(client) is redis
+
+
+def is_failed_reload(error: Exception, client: object) -> bool:
+    """Whether such a client has lost its primary, and then tripped over its own list of nodes."""
+    is_its_bug = isinstance(error, IndexError) or str(error).startswith('ERROR sending "cluster')
+    return is_its_bug and stays_with_lost_primary(client)
+
+
+def look_for_new_primary(client: Any) -> None:
+    """Makes such a client reload its map. It asks the replicas first, as a primary may be silent.
+    The asyncio client does so at its next command."""
+    manager = client.nodes_manager
+    primaries = {nodes[0].name for nodes in list(manager.slots_cache.values())}
+    known = manager.startup_nodes | manager.nodes_cache
+    manager.startup_nodes = dict(sorted(known.items(), key=lambda item: item[0] in primaries))
+    if inspect.iscoroutinefunction(manager.initialize):
+        client._initialize = True
+        return
+    with contextlib.suppress(IndexError, redis.exceptions.RedisClusterException):
+        manager.create_redis_connections(list(known.values()))
+        manager.initialize()
+    for primary, *replicas in list(manager.slots_cache.values()):
+        primary.server_type = "primary"
+        manager.default_node = primary
+        for replica in replicas:
+            replica.server_type = "replica"
 
 
 class Resent(Exception):
@@ -85,9 +195,12 @@ def is_write(name: str) -> bool:
 
 
 def without_retries(name: str, client: object) -> str:
-    """Wraps the name of a write command, so that the client cannot resend it."""
+    """Wraps the name of a write command, so that the client cannot resend it. Before version 6, a
+    cluster client counts its attempts without a `Retry`, so there the reads are wrapped too."""
     upper = name.upper()
-    if not is_write(upper):
+    counts_itself = we_repeat.get() and is_cluster(client) and not hasattr(
+        getattr(client, "retry", None), "get_retries")
+    if not is_write(upper) and not counts_itself:
         return name
     once = _SentOnce(name)
     # Session commands need no redirects, because nodes forward them.

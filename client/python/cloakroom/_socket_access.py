@@ -44,7 +44,7 @@ class SocketAccess:
         option = "FOLLOW" if token == self.token else "NOREUSE"
         self.is_replaced = False
         try:
-            reply = yield from self._store.on("GET", token, "NOTOUCH", *args, option, resend=False)
+            reply = yield from self._store.on("GET", token, "NOTOUCH", *args, option)
         except Replaced as replaced:
             self.is_replaced = True
             self.awaits_cookie = replaced.seconds_ago < _COOKIE_IN_TRANSIT_S

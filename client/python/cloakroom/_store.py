@@ -6,13 +6,14 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._activity import ORDINARY, UNDECIDED, Activity
+from ._attempts import FirstAttemptOnly
 from ._clock import monotonic
 from ._codec import Codec, Data, Fields
 from ._errors import Replaced
 from ._format import PRIVATE
 from ._redis_py import CLIENT_ERRORS, LOST, NO_PERMISSION
 from ._replies import VALID_UNTIL, Stored, joined, named, stored, text
-from ._send import Command, FirstAttemptOnly, send
+from ._send import Command, send
 from ._tokens import SERVER_TOKENS, TokenForm
 from ._wire import Arg, Plan
 
@@ -91,20 +92,20 @@ class Store:
     def _read(self, token: str, args: Sequence[Arg]) -> Plan[Stored | None]:
         try:
             reply = yield from send("SESSION.GET", token, "JOINED", "NOREUSE", *args,
-                                    "NS", self.namespace, resend=False)
+                                    "NS", self.namespace)
             return joined(reply, "WITHTTL" in args[:2]) if reply else None
         except Replaced as replaced:
             # A late request is no thief. But if the token was replaced long ago, read again
             # without NOREUSE, so that the server counts the reuse.
             if replaced.seconds_ago < RECENT_S:
                 raise
-        reply = yield from self.on("GET", token, *args, resend=False)
+        reply = yield from self.on("GET", token, *args)
         return stored(named(reply)) if reply else None
 
     def peek(self, token: str, *args: Arg) -> Plan[dict[str, Any]]:
         """Reads a session without extending it or counting reuse. The result is empty if there is
         no session. Raises Replaced if the session has another token."""
-        reply = yield from self.on("GET", token, "NOTOUCH", *args, "NOREUSE", resend=False)
+        reply = yield from self.on("GET", token, "NOTOUCH", *args, "NOREUSE")
         return named(reply or ())
 
     def servers_secret(self, token: str) -> Plan[bytes | None]:
@@ -144,7 +145,8 @@ class Store:
         self._anonymous_slot = "", 0.0
         token = self.tokens.random(slot_of)
         try:
-            reply = yield from send("SESSION.PUT", self.namespace, token, "", "NX", *args)
+            reply = yield from send("SESSION.PUT", self.namespace, token, "", "NX", *args,
+                                    resend=False)
         except CLIENT_ERRORS:
             return None
         self._anonymous_slot = slot_of, until

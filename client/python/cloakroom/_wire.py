@@ -5,33 +5,31 @@ their replies or exceptions, and returns the result.
 """
 
 import asyncio
+import contextlib
 import contextvars
 import functools
 import inspect
 import itertools
 import os
-import random
 import time
 from collections.abc import Callable, Collection, Coroutine, Generator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 from . import _direct
-from ._clock import Age
+from ._attempts import Arg as Arg, Attempts, health_of, is_repeatable
+from ._clock import Age, monotonic
 from ._context import recording_revocation
 from ._errors import BY_CODE, reword, with_remedy
 from ._own_clients import client_for_loop
-from ._redis_py import (ERROR_REPLIES, REUSES_INTERRUPTED_CONNECTIONS, Resent, fix_asyncio_hiredis,
-                        is_pool_full, library_of, without_retries)
+from ._redis_py import (ERROR_REPLIES, LOST, REUSES_INTERRUPTED_CONNECTIONS, Resent,
+                        fix_asyncio_hiredis, is_cluster, is_failed_reload, library_of,
+                        look_for_new_primary, stays_with_lost_primary,
+                        suspend_retries_while_we_repeat, we_repeat, without_retries)
 
 P = ParamSpec("P")
 T = TypeVar("T")
-Arg = str | bytes | int | Age
 Plan = Generator[Sequence[Arg], Any, T]
-PAUSE = ()  # A command generator yields PAUSE to wait briefly.
-_PAUSE_S = 0.02
-_POOL_WAIT_S = 10  # A node holds a command for up to 5 s while a shard has no primary.
-_POOL_PAUSE_MAX_S = 0.5
 # The keyless commands, for which RedisCluster needs an explicit target node.
 _FOR_ANY_NODE = ("ID.UUID", "SESSION.ANON", "SESSION.CHECK")
 
@@ -99,11 +97,20 @@ def _prepare(client: Any, name: Arg, *args: Arg) -> Callable[[], Any]:
     # Skip NEVER_DECODE if the command has a response callback, as old callbacks reject the option.
     if name not in getattr(client, "response_callbacks", ()):
         options["NEVER_DECODE"] = True
-    if name in _FOR_ANY_NODE and hasattr(client, "get_random_node"):
+    if name in _FOR_ANY_NODE and is_cluster(client):
         options["target_nodes"] = client.get_random_node()
     if isinstance(name, str):
         name = without_retries(name, client)
     return functools.partial(client.execute_command, name, *encoded, **options)
+
+
+async def _attempt(client: Any, command: Sequence[Arg]) -> Any:
+    if is_cluster(client) and hasattr(client, "initialize"):
+        await client.initialize()  # RedisCluster knows no nodes until it is initialized.
+    sending = without_blocking(client, lambda: _prepare(client, *command)())
+    if REUSES_INTERRUPTED_CONNECTIONS:
+        return await asyncio.shield(sending)  # A cancelled call still reads its reply.
+    return await sending
 
 
 class Blocks:
@@ -127,17 +134,16 @@ class Sender:
     def client(self, client: Client) -> None:
         self._client = client
 
-    def _pause_or_raise(self, error: Exception, command: Sequence[Arg], waited_s: float) -> float:
-        """Returns how long to wait for a free connection, since the usual pool has no queue."""
-        if is_pool_full(error) and waited_s < _POOL_WAIT_S:
-            return random.uniform(0, min(_PAUSE_S + waited_s, _POOL_PAUSE_MAX_S))
-        if isinstance(error, Resent):
-            raise library_of(self.client).ConnectionError(str(error)) from None
+    def _translated(self, error: Exception, client: Client, command: Sequence[Arg]) -> Exception:
+        """Returns the error that the application would get. It holds no token."""
+        if isinstance(error, Resent) or is_failed_reload(error, client):
+            lost: Exception = library_of(client).ConnectionError(str(error))
+            return lost
         code = str(error).partition(" ")[0]
         if isinstance(error, ERROR_REPLIES) and code in BY_CODE:
-            raise BY_CODE[code](with_remedy(str(error))) from None
+            return BY_CODE[code](with_remedy(str(error)))
         reword(error, (arg for arg in command[1:] if arg != self.namespace))
-        raise error
+        return error
 
 
 class Planning(Sender):
@@ -151,30 +157,36 @@ class Blocking(Sender, Blocks):
     def send(self, *command: Arg) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
         with recording_revocation(command):
-            return self._send(command, may_bypass=False)
+            return self._send(command, is_raw=True)
 
-    def _send(self, command: Sequence[Arg], may_bypass: bool = True) -> Any:
+    def _send(self, command: Sequence[Arg], is_raw: bool = False) -> Any:
+        suspend_retries_while_we_repeat()
         client: Any = self.client
-        is_direct = may_bypass and _direct.is_plain(client)
-        waited_s = 0.0
+        is_direct = not is_raw and _direct.is_plain(client)
+        repeats = not is_raw and is_repeatable(command)
+        attempts = None
         while True:
+            sent_at, earlier = monotonic(), we_repeat.set(repeats)
             try:
-                if is_direct:
-                    return _direct.execute(client.connection_pool, command)
-                return _prepare(client, *command)()
-            except Exception as error:
-                pause = self._pause_or_raise(error, command, waited_s)
-            waited_s += pause
-            time.sleep(pause)
+                reply = (_direct.execute(client.connection_pool, command) if is_direct
+                         else _prepare(client, *command)())
+            except Exception as caught:
+                error = self._translated(caught, client, command)
+            else:
+                health_of(client).record_reply()
+                return reply
+            finally:
+                we_repeat.reset(earlier)
+            if isinstance(error, LOST) and stays_with_lost_primary(client):
+                look_for_new_primary(client)
+            attempts = attempts or Attempts(client, command, is_raw)
+            time.sleep(attempts.pause_after(error, sent_at))
+            command = attempts.command
 
     def _run(self, plan: Plan[T]) -> T:
         try:
             step = next(plan)
             while True:
-                if step is PAUSE:
-                    time.sleep(_PAUSE_S)
-                    step = plan.send(None)
-                    continue
                 try:
                     reply = self._send(step)
                 except Exception as error:
@@ -190,35 +202,38 @@ class Awaiting(Sender, Awaits):
     async def send(self, *command: Arg) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
         with recording_revocation(command):
-            return await self._send(command)
+            return await self._send(command, is_raw=True)
 
-    async def _send(self, command: Sequence[Arg]) -> Any:
+    async def _send(self, command: Sequence[Arg], is_raw: bool = False) -> Any:
         fix_asyncio_hiredis()
-        client: Any = redirect(None) if redirect else self._client
-        if is_asyncio(client):
-            client = client_for_loop(client)
-        if hasattr(client, "get_random_node") and hasattr(client, "initialize"):
-            await client.initialize()  # RedisCluster knows no nodes until it is initialized.
-        waited_s = 0.0
+        suspend_retries_while_we_repeat()
+        given: Any = redirect(None) if redirect else self._client
+        client = client_for_loop(given) if is_asyncio(given) else given
+        repeats = not is_raw and is_repeatable(command)
+        attempts = None
         while True:
-            sending = without_blocking(client, lambda: _prepare(client, *command)())
+            sent_at, earlier = monotonic(), we_repeat.set(repeats)
             try:
-                if REUSES_INTERRUPTED_CONNECTIONS:
-                    return await asyncio.shield(sending)  # A cancelled call still reads its reply.
-                return await sending
-            except Exception as error:
-                pause = self._pause_or_raise(error, command, waited_s)
-            waited_s += pause
-            await asyncio.sleep(pause)
+                reply = await _attempt(client, command)
+            except Exception as caught:
+                error = self._translated(caught, client, command)
+            else:
+                health_of(given).record_reply()
+                return reply
+            finally:
+                # A task that is destroyed while it waits ends in another context.
+                with contextlib.suppress(ValueError):
+                    we_repeat.reset(earlier)
+            if isinstance(error, LOST) and stays_with_lost_primary(client):
+                await without_blocking(client, look_for_new_primary, client)
+            attempts = attempts or Attempts(given, command, is_raw)
+            await asyncio.sleep(attempts.pause_after(error, sent_at))
+            command = attempts.command
 
     async def _run(self, plan: Plan[T]) -> T:
         try:
             step = next(plan)
             while True:
-                if step is PAUSE:
-                    await asyncio.sleep(_PAUSE_S)
-                    step = plan.send(None)
-                    continue
                 try:
                     reply = await self._send(step)
                 except Exception as error:

@@ -99,7 +99,7 @@ class StoreCase:
     @contextlib.contextmanager
     def outage(self, spared, executed):
         """Simulates an outage that begins after `spared` commands. If `executed` is true, later
-        commands still run, but their replies are lost."""
+        commands still run, but their replies are lost. The store gives up after one repetition."""
         count = itertools.count()
 
         def hook(_):
@@ -108,7 +108,8 @@ class StoreCase:
                     raise EOFError
                 self.tap.plan = Plan(Fault.DROPPED, 0, 0)
 
-        with self.tap.spoiling(Fault.DROPPED, spared, 0), self.tap.calling(hook):
+        with (self.tap.spoiling(Fault.DROPPED, spared, 0), self.tap.calling(hook),
+              mock.patch("cloakroom._attempts._PERIOD_S", 0)):
             yield
 
 

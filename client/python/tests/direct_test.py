@@ -33,7 +33,7 @@ class DirectTest(StoreCase, unittest.TestCase):
         room = self.room(single_connection_client=True, max_connections=1)
         self.assertEqual(room.get_session(room.login("ana")).user, "ana")
 
-    def test_read_follows_the_retry_setting_of_the_client(self):
+    def test_read_survives_a_lost_reply_with_a_retrying_client(self):
         room = self.room(retry=Retry(NoBackoff(), 1), retry_on_error=[redis.ConnectionError])
         token = room.login("ana")
         with self.tap.spoiling(Fault.DROPPED, 0, 0) as plan:

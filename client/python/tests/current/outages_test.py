@@ -14,7 +14,7 @@ import redis.asyncio
 import servers
 from clients import result
 
-from cloakroom import AsyncSessions, Sessions, _wire, any_node
+from cloakroom import AsyncSessions, Sessions, _attempts, _wire, any_node
 
 PAGES = "".join((pathlib.Path(__file__).parents[2] / page).read_text()
                 for page in ("README.md", "cloakroom/CORE.md"))
@@ -51,11 +51,12 @@ class OutagesTest(unittest.IsolatedAsyncioTestCase):
             lambda: Sessions(client, "shop").open(self.token).increment("n")))
 
     async def test_request_burst_waits_for_free_connections(self):
-        counts, is_pool_full = [], _wire.is_pool_full
+        counts, is_pool_full = [], _attempts.is_pool_full
         for client in self.clients(timeout_s=60):
             full = threading.Event()
             self.server.process.send_signal(signal.SIGSTOP)
-            with mock.patch.object(_wire, "is_pool_full", lambda e: full.set() or is_pool_full(e)):
+            with mock.patch.object(_attempts, "is_pool_full",
+                                   lambda e: full.set() or is_pool_full(e)):
                 pages = asyncio.gather(*(self.visit(client) for _ in range(BURST)))
                 self.assertTrue(await asyncio.to_thread(full.wait, 30))
             self.server.process.send_signal(signal.SIGCONT)
@@ -74,13 +75,26 @@ class OutagesTest(unittest.IsolatedAsyncioTestCase):
             with self.assertRaises(redis.TimeoutError):
                 await self.visit(client)
 
+    async def test_default_clients_do_not_multiply_the_attempts(self):
+        """Each would try 11 times to connect, and 11 times to send the command."""
+        self.server.process.send_signal(signal.SIGSTOP)
+        for module in (redis, redis.asyncio):
+            client = module.Redis(host="127.0.0.1", port=self.server.port, socket_timeout=0.05)
+            self.addAsyncCleanup(self.close, client)
+            with (mock.patch.object(module.Connection, "_connect", autospec=True,
+                                    side_effect=module.Connection._connect) as connect,
+                  self.assertRaises(redis.TimeoutError)):
+                await self.visit(client)
+            self.assertEqual(connect.call_count, 2)
+
     async def test_server_restart_fails_only_the_requests_during_it(self):
         busy, idle = self.clients(), self.clients()
         for client in busy + idle:
             await self.visit(client)
         self.server.stop()
         for client in busy:
-            with self.assertRaises(redis.ConnectionError):
+            with (mock.patch.object(_attempts, "_PERIOD_S", 0.1),
+                  self.assertRaises(redis.ConnectionError)):
                 await self.visit(client)
         self.enterContext(servers.cloakroom(folder=self.folder, port=self.server.port))
         self.assertEqual([await self.visit(client) for client in busy + idle], list(range(7, 13)))
