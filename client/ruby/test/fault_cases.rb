@@ -28,6 +28,33 @@ module FaultCases
     assert_equal [1, 1], [data["cart"], handles.size]
   end
 
+  # Counts the attempts to send a command while each fails with +error+.
+  def attempts_until(error)
+    count = 0
+    failing = ->(*) { raise error if (count += 1).positive? }
+    @redis.stub(:call, failing) { assert_raises(error.class) { @client.why_ended("token") } }
+    count
+  end
+
+  def test_read_is_repeated_once_after_a_timeout
+    assert_equal 2, attempts_until(Redis::TimeoutError.new)
+  end
+
+  def test_wrong_password_or_address_is_not_retried
+    ["WRONGPASS invalid password", "Error connecting to Redis (Errno::ECONNREFUSED)"].each do |message|
+      assert_equal 1, attempts_until(Redis::CannotConnectError.new(message))
+    end
+  end
+
+  def test_commands_share_one_outage
+    now = 0
+    Cloakroom::Session::AuthAge.stub(:now, -> { now += 400 }) do
+      assert_equal [5, 2], Array.new(2) { attempts_until(Redis::ConnectionError.new) }
+      @client.devices(7)
+      assert_equal 5, attempts_until(Redis::ConnectionError.new)
+    end
+  end
+
   def test_interrupted_command_leaves_no_unread_reply
     log_in
     assert_raises(Timeout::Error) { Timeout.timeout(0.05) { @client.call("BLPOP", "nothing", 0) } }

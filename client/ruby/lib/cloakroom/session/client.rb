@@ -202,7 +202,7 @@ module Cloakroom
         meta = meta_by_handle(user)[handle]
         return unless meta && meta[LinkMeta::KEY].to_s.empty?
 
-        connection.call("SESSION.REVOKE", namespace, Client.unlinked_cookies_name(user), "ALL")
+        connection.once("SESSION.REVOKE", namespace, Client.unlinked_cookies_name(user), "ALL")
       end
 
       def list(user, *options)

@@ -3,6 +3,7 @@
 require "redis"
 require_relative "auth_age"
 require_relative "low_level_client"
+require_relative "outage"
 
 module Cloakroom
   module Session
@@ -24,24 +25,26 @@ module Cloakroom
     end
 
     # Sends commands through a Redis or a pool. Its three methods differ in what happens when a reply is lost: #once
-    # never resends the command, #call leaves that to the Redis client, and #insist keeps resending it.
+    # never resends the command, #call resends it unless it has timed out slowly, and #insist resends it even then.
+    # Outage sets the bounds. The Redis client's own retries are off, because they would multiply these.
     class Connection
       ERRORS = { "SESSLIMIT" => SessionLimit, "BLOCKED" => Blocked, "NOSESSION" => NoSession, "REVOKED" => NoSession,
                  "REPLACED" => Replaced }.freeze
       # Seconds between attempts while a login moves the session to another shard.
       TRYAGAIN_PAUSES = [0.01, 0.05, 0.25].freeze
-      # For how long #insist resends a command after the first lost reply, and how long it waits in between.
-      RESEND_SECONDS = 3
-      RESEND_PAUSE = 0.05
+      # A cluster node's reply when it has forwarded a command, and cannot tell whether the primary has run it.
+      UNCERTAIN = %w[UNCERTAIN].freeze
       TOKEN_BYTES_MIN = 22
       REVOKED_ADVICE = "If another service or a job has reset the password during this request, " \
                        'call env["cloakroom"].begin_login after it'
+      CLUSTER_ADVICE = "cloakroom: a cluster-aware client may send a write twice, or stay with a silent primary. " \
+                       "Connect an ordinary Redis to the port of any node, or to a load balancer"
       # Unlike Cloakroom, Redis quotes the arguments of an unknown session command, if it mentions them at all.
       FROM_REDIS = /\AERR unknown command .SESSION\.\w+['`](?!, with args beginning with:(?! ['`]))/i
       # The errors of a server, or of a cluster with a node, that lacks a command or option of version 0.7.0.
       UNSUPPORTED = /ERR unknown (?:command|option)|arguments for 'session\.forget|0\.[2-7]\.0 on all nodes/i
       REFUSAL = /\A(?:SESSLIMIT|BLOCKED|REVOKED|QUOTA|OOM|MISCONF)\b/
-      private_constant :ERRORS, :TRYAGAIN_PAUSES, :RESEND_SECONDS, :RESEND_PAUSE, :TOKEN_BYTES_MIN, :REVOKED_ADVICE,
+      private_constant :ERRORS, :TRYAGAIN_PAUSES, :UNCERTAIN, :TOKEN_BYTES_MIN, :REVOKED_ADVICE, :CLUSTER_ADVICE,
                        :FROM_REDIS, :UNSUPPORTED, :REFUSAL
 
       # Whether +error+ says that the account lacks the command.
@@ -55,39 +58,44 @@ module Cloakroom
 
       def initialize(redis)
         @redis = redis
+        @outage = Outage.new
+        Kernel.warn(CLUSTER_ADVICE) if cluster_aware?(redis)
       end
 
-      # Sends an idempotent command, which the Redis client may resend.
-      def call(*args) = execute(args) { |redis, bytes| redis.call(*bytes) }
+      # Sends an idempotent command, and resends it during a short outage.
+      def call(*args) = @outage.outlast(UNCERTAIN) { execute(args) { |redis, bytes| redis.call(*bytes) } }
 
-      # Sends a command without retries. A PING goes first, so that the client reconnects if its idle connection died.
+      # Sends a command at most once. A PING goes first on the same connection, and is repeated until one works.
       def once(*args)
-        execute(args) do |redis, bytes|
-          ping(redis)
-          redis.without_reconnect { redis.call(*bytes) }
+        is_sent = false
+        reply, error = @outage.outlast(UNCERTAIN) do
+          execute(args) do |redis, bytes|
+            ping(redis)
+            is_sent = true
+            [redis.call(*bytes)]
+          end
+        rescue Redis::BaseError => e
+          is_sent ? [nil, e] : raise
         end
+        error ? raise(error, cause: error.cause) : reply
       end
 
-      # Sends an idempotent command whose outcome decides which cookie is valid. After a lost reply, it resends the
-      # command for RESEND_SECONDS, by the rule "a lost reply logs nobody out", and then raises the last error.
-      #   despite               the error replies that count as a lost reply. UNCERTAIN is a cluster node's reply when
-      #                         it has forwarded the command, and cannot tell whether the primary has run it
+      # Sends an idempotent command whose outcome decides which cookie is valid. It is resent after any lost reply, by
+      # the rule "a lost reply logs nobody out".
+      #   despite               the error replies that count as a lost reply
       #   began                 for a login, as described in Login
-      #   first_attempt_option  an option that is left out when the command is resent
-      def insist(*args, despite: %w[UNCERTAIN], began: nil, first_attempt_option: nil)
-        deadline = nil
-        loop do
-          return attempt(args, began, first_attempt_option)
-        rescue Redis::BaseConnectionError, Redis::CommandError => e
-          raise if e.is_a?(Redis::CommandError) && !e.message.start_with?(*despite)
-
-          now = AuthAge.now / 1000
-          deadline ||= now + RESEND_SECONDS
-          raise if now > deadline
-
-          first_attempt_option = nil
-          sleep(RESEND_PAUSE)
+      #   first_attempt_option  an option that is left out when the command is resent after a lost reply
+      def insist(*args, despite: UNCERTAIN, began: nil, first_attempt_option: nil)
+        @outage.outlast(despite, insists: true) do
+          execute([*args, *first_attempt_option]) { |redis, bytes| redis.call(*bytes, *login_time(began)) }
+        rescue Redis::BaseError => e
+          first_attempt_option = nil if e.is_a?(Redis::BaseConnectionError) || e.message.start_with?(*despite)
+          raise
         end
+      rescue NoSession => e
+        raise unless e.revoked?
+
+        raise NoSession, "#{e.message}. #{REVOKED_ADVICE}", cause: nil
       end
 
       # Returns a client with the same settings and a separate connection.
@@ -105,26 +113,8 @@ module Cloakroom
 
       private
 
-      # Makes one attempt of #insist.
-      def attempt(args, began, option)
-        return call(*args) unless began || option
-
-        send_with_fresh_options([*args, *option], began)
-      end
-
-      # Sends a command without the client's own retries, which would repeat options that hold for one attempt only. A
-      # PING connects first, because connecting inside redis-rb 5's +without_reconnect+ may raise another library's
-      # errors.
-      def send_with_fresh_options(args, began)
-        execute(args) do |redis, bytes|
-          ping(redis) if redis.respond_to?(:connected?) && !redis.connected?
-          redis.without_reconnect { redis.call(*bytes, *login_time(began)) }
-        end
-      rescue NoSession => e
-        raise unless e.revoked?
-
-        raise NoSession, "#{e.message}. #{REVOKED_ADVICE}", cause: nil
-      end
+      # Both redis-rb 4's option +cluster+ and the gem redis-clustering ignore +without_reconnect+.
+      def cluster_aware?(redis) = redis.is_a?(Redis) && redis._client.class.name.to_s.start_with?("Redis::Cluster")
 
       # The option that tells the server when a login +began+.
       def login_time(began)
@@ -138,7 +128,9 @@ module Cloakroom
       # Yields a client and the encoded arguments. Turns the server's error replies into the store's errors.
       def execute(args)
         bytes = binary(args)
-        borrow { |redis| closing_on_failure(redis) { yield redis, bytes } }
+        result = borrow { |redis| closing_on_failure(redis) { without_retries(redis) { yield redis, bytes } } }
+        @outage.record_reply
+        result
       rescue Redis::BaseError => e
         raise unless error_reply?(e)
 
@@ -151,6 +143,16 @@ module Cloakroom
         end
         # The cause is dropped, because redis-client's error contains the whole command, including its token.
         raise ERRORS.fetch(code, e.class), explained(reply, bytes), cause: nil
+      end
+
+      # redis-rb 5 connects in +without_reconnect+, and then raises the errors of redis-client. redis-rb 4 lets those of
+      # a TLS handshake through.
+      def without_retries(redis, &block)
+        redis.without_reconnect(&block)
+      rescue Redis::BaseError
+        raise
+      rescue StandardError => e
+        raise LowLevelClient.translated(e)
       end
 
       def error_reply?(error) = error.is_a?(Redis::CommandError) || error.cause.respond_to?(:command)

@@ -4,28 +4,31 @@ module Cloakroom
   module Session
     # Adapts a RedisClient to the methods and error classes of redis-rb, which the store needs to detect ended sessions.
     class LowLevelClient
+      # Names, because the libraries need not be loaded.
+      CONNECTION_ERRORS = %w[RedisClient::ConnectionError OpenSSL::SSL::SSLError SystemCallError EOFError].freeze
+      private_constant :CONNECTION_ERRORS
+
       def self.adapt(client) = defined?(::RedisClient) && client.is_a?(::RedisClient) ? new(client) : client
+
+      # The error of redis-rb that stands for one of redis-client or of a socket. Any other error is returned as it is.
+      def self.translated(error)
+        names = error.class.ancestors.map(&:name)
+        return Redis::CommandError.new(error.message) if names.include?("RedisClient::CommandError")
+
+        names.intersect?(CONNECTION_ERRORS) ? Redis::ConnectionError.new(error.message) : error
+      end
 
       def initialize(client)
         @client = client
       end
 
       def call(*args)
-        return @client.call_once(*args) if @once
-
-        @client.call(*args)
-      rescue ::RedisClient::CommandError => e
-        raise Redis::CommandError, e.message
-      rescue ::RedisClient::ConnectionError => e
-        raise Redis::ConnectionError, e.message
+        @client.call_once(*args)
+      rescue ::RedisClient::CommandError, ::RedisClient::ConnectionError => e
+        raise LowLevelClient.translated(e)
       end
 
-      def without_reconnect
-        @once = true
-        yield
-      ensure
-        @once = false
-      end
+      def without_reconnect = yield
 
       def close = @client.close
 

@@ -35,7 +35,7 @@ module Cloakroom
 
       # Creates an internal session, which no browser gets and which is exempt from the session limit.
       def self.create_internal(client, user, *options)
-        reply = client.connection.call("SESSION.CREATE", client.namespace, user, "MAX", 0, "EVICT", *options)
+        reply = client.connection.once("SESSION.CREATE", client.namespace, user, "MAX", 0, "EVICT", *options)
         new(client, Client.pairs(reply)["token"], user)
       end
 
