@@ -38,6 +38,7 @@ class Plan:
     fault: Fault
     spared: int  # how many replies still pass before the fault
     delay: float  # the seconds after which a late reply arrives, unless the client sends more
+    cut_at: int | None = None  # after how many bytes CUT ends the reply, if not in its middle
     command: bytes = b""  # the name of the command whose reply was spoiled
     struck: threading.Event = dataclasses.field(default_factory=threading.Event)
 
@@ -60,7 +61,7 @@ class Accepted(Connection):
 
     def send_spoiled(self, reply: bytes, plan: Plan) -> None:
         """A late reply arrives at the worst moment: when the client expects the next one."""
-        half = len(reply) // 2
+        half = len(reply) // 2 if plan.cut_at is None else plan.cut_at
         early = {Fault.STALLED: half, Fault.CUT: half, Fault.CLIPPED: -3}.get(plan.fault, 0)
         # phpredis 5 loops forever if the connection closes right after the length of a string.
         early += bool(re.search(rb"\$\d+\r\n\Z", reply[:early]))
@@ -214,9 +215,10 @@ class Tap(socketserver.ThreadingTCPServer):
             self.change = None
 
     @contextlib.contextmanager
-    def spoiling(self, fault: Fault, spared: int, delay: float) -> Iterator[Plan]:
+    def spoiling(self, fault: Fault, spared: int, delay: float,
+                 cut_at: int | None = None) -> Iterator[Plan]:
         """Meanwhile one reply has the fault, after `spared` good ones."""
-        self.plan = Plan(fault, spared, delay)
+        self.plan = Plan(fault, spared, delay, cut_at)
         try:
             yield self.plan
         finally:

@@ -1,5 +1,7 @@
 """Tests that replies always reach the right command, and that errors never hold a session id."""
 
+import re
+
 from pages import Browser, Pages, refusing
 from certificates import TlsCase
 from tap import RESET, Fault
@@ -127,6 +129,18 @@ class Repetitions(Pages, TlsCase):
                 $connect = function () use (&$count, $port) {{ $count++; {client} }};
                 try {{ Cloakroom\\Internal\\Connection::to($connect)->call(['GET', 'key']); }}
                 catch (Cloakroom\\StoreException) {{ return $count; }}"""), 1)
+
+    def test_reply_that_breaks_off_in_the_length_of_a_list_is_not_an_empty_session(self) -> None:
+        self.page(self.LOGIN)
+        code = f"""require 'Predis/autoload.php';
+            $redis = @new Predis\\Client(['port' => {self.app.tap.port}]);
+            session_set_save_handler(new Cloakroom\\SessionHandler($redis, 'shop'));
+            session_start(); return $_SESSION;"""
+        with self.app.tap.recording() as exchanges:
+            self.page(code)
+        *_, last = re.finditer(rb"\*\d+", exchanges[0].reply)
+        with self.app.tap.spoiling(Fault.CUT, 0, 0, cut_at=last.end()):
+            self.assertEqual(self.page(code), {"user": "ana"})
 
     def test_save_is_repeated_unless_it_logs_out_or_checks_the_version(self) -> None:
         self.page(self.LOGIN)

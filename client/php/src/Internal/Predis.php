@@ -6,6 +6,7 @@ namespace Cloakroom\Internal;
 
 use Cloakroom\StoreException;
 use Predis\Client;
+use Predis\Connection\StreamConnection;
 
 /** @internal Sends commands with Predis. */
 final class Predis
@@ -35,6 +36,9 @@ final class Predis
             array_push($args, 'AUTHAGE', $age());
         }
         $reply = $client->executeRaw(array_map(strval(...), $args), $failed);
+        if (self::hasBrokenOff($client->getConnection())) {
+            throw new StoreException(Connection::INCOMPLETE);
+        }
         return $failed ? new StoreException($reply) : $reply;
     }
 
@@ -63,5 +67,15 @@ final class Predis
     public function reset(): void
     {
         $this->client->disconnect();
+    }
+
+    /** Predis takes a part of a reply's last line for the whole, and so the start of a list for an empty list. */
+    private static function hasBrokenOff(object $connection): bool
+    {
+        $node = method_exists($connection, 'getCurrent') ? $connection->getCurrent() : $connection;
+        $stream = $node instanceof StreamConnection && $node->isConnected() ? $node->getResource() : null;
+        // Predis 3 wraps the resource.
+        $state = \is_resource($stream) ? stream_get_meta_data($stream) : $stream?->getMetadata();
+        return !empty($state['eof']) || !empty($state['timed_out']);
     }
 }
