@@ -16,7 +16,7 @@ final class Creation
     /**
      * Stores a new session, and switches to it.
      *
-     * If the reply is lost, Connection::callWithRetry() sends the same command once more, which finds the id taken if
+     * If the reply is lost, Connection::callWithRetry() sends the same command again, which finds the id taken if
      * the first attempt has stored it. If that reply is lost too, this throws, and the request keeps its previous id.
      * The server may then have a session whose id no browser gets. A user's is listed as a device, and counts toward
      * her session limit, until it times out or is ended.
