@@ -3,6 +3,7 @@ package cloakroom
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -12,17 +13,17 @@ import (
 )
 
 const (
-	retryPeriod = 3 * time.Second // how long after its first failure a command is sent again
+	retryPeriod = 3 * time.Second // for how long a command that fails is sent again
 	retryPause  = 20 * time.Millisecond
 )
 
 // call runs a command, and repeats it after a failure where that is safe. A nil reply is no error.
 // An argument can be a nested []any, or an [optional].
 func (s *Store) call(ctx context.Context, args ...any) (any, error) {
-	attempts := retryState{command: args[0].(string)}
+	attempts := retryState{command: args[0].(string), began: time.Now()}
 	for {
 		cmd := redis.NewCmd(ctx, flatten(make([]any, 0, 16), args, attempts.omitsOptional)...)
-		err := s.client.Process(ctx, sentOnce{Cmd: cmd})
+		err := s.sendOnce(ctx, cmd)
 		if err == nil {
 			return attempts.result(cmd.Val()), nil
 		}
@@ -31,10 +32,7 @@ func (s *Store) call(ctx context.Context, args ...any) (any, error) {
 		}
 
 		failure := classifyFailure(err)
-		if failure != failurePermanent {
-			s.lookForNewPrimary(ctx)
-		}
-		attempts.recordFailure(failure)
+		attempts.recordFailure(failure, isBrokenConnection(err))
 		if !attempts.mayRepeat(failure) || ctx.Err() != nil {
 			return nil, commandError(attempts.command, err)
 		}
@@ -42,19 +40,56 @@ func (s *Store) call(ctx context.Context, args ...any) (any, error) {
 	}
 }
 
+// sendOnce makes one attempt, and limits its wait for a connection to one of the client's timeouts.
+// go-redis would dial a silent machine five times. The deadline also ends the wait for the reply
+// only if the client has ContextTimeoutEnabled.
+func (s *Store) sendOnce(ctx context.Context, cmd *redis.Cmd) error {
+	if timeout := timeoutOf(s.client); timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	if cluster, ok := s.client.(*redis.ClusterClient); ok {
+		return s.sendInCluster(ctx, cluster, cmd)
+	}
+	return s.client.Process(ctx, sentOnce{Cmd: cmd})
+}
+
+// timeoutOf returns the longer of a client's timeouts for dialing and reading, or 0 if it lacks one.
+func timeoutOf(client redis.UniversalClient) time.Duration {
+	var dial, read time.Duration
+	switch client := client.(type) {
+	case *redis.Client:
+		dial, read = client.Options().DialTimeout, client.Options().ReadTimeout
+	case *redis.ClusterClient:
+		dial, read = client.Options().DialTimeout, client.Options().ReadTimeout
+	}
+	if min(dial, read) <= 0 {
+		return 0
+	}
+	return max(dial, read)
+}
+
 // retryState is what call remembers between the attempts to run one command.
 type retryState struct {
 	command       string
 	omitsOptional bool      // whether the next attempt leaves out each [optional]
-	giveUpAt      time.Time // zero until the first failure
-	mayHaveRun    bool      // whether the reply to an earlier attempt was lost
+	began         time.Time // when retryPeriod began
+	hasFailed     bool
+	mayHaveRun    bool // whether the reply to an earlier attempt was lost
 }
 
 // recordFailure prepares the next attempt.
-func (r *retryState) recordFailure(failure failureKind) {
-	if r.giveUpAt.IsZero() {
-		r.giveUpAt = time.Now().Add(retryPeriod)
+//
+// The time that the first attempt has waited counts towards retryPeriod, or a page would wait twice
+// for a silent server. It does not count if the connection has broken, since a load balancer takes
+// seconds to close those of a silent primary. Nor does it for a new id, whose request must learn
+// whether it was stored.
+func (r *retryState) recordFailure(failure failureKind, isBroken bool) {
+	if !r.hasFailed && (isBroken || r.command == "SESSION.ROTATE") {
+		r.began = time.Now()
 	}
+	r.hasFailed = true
 	if failure != failureUncertain {
 		return
 	}
@@ -69,18 +104,22 @@ func (r *retryState) recordFailure(failure failureKind) {
 
 // mayRepeat reports whether the command can be sent again after such a failure.
 func (r *retryState) mayRepeat(failure failureKind) bool {
-	if time.Now().After(r.giveUpAt) {
+	if time.Since(r.began) > retryPeriod {
 		return false
 	}
 	switch failure {
 	case failureTemporary:
 		return true
 	case failureUncertain:
-		// A second INCR would count twice, and a second REVOKE could end a later login.
-		return r.command != "SESSION.INCR" && r.command != "SESSION.REVOKE"
+		return mayRunTwice(r.command)
 	default:
 		return false
 	}
+}
+
+func mayRunTwice(command string) bool {
+	// A second INCR would count twice, and a second REVOKE could end a later login.
+	return command != "SESSION.INCR" && command != "SESSION.REVOKE"
 }
 
 // result returns the command's result, given the reply to its last attempt.
@@ -134,6 +173,14 @@ func classifyFailure(err error) failureKind {
 	return failureUncertain
 }
 
+// isBrokenConnection reports whether the other end has closed or reset the connection.
+func isBrokenConnection(err error) bool {
+	if network, ok := errors.AsType[*net.OpError](err); ok {
+		return network.Op != "dial" && !network.Timeout()
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
 func classifyErrorReply(reply string) failureKind {
 	beginsReply := func(prefix string) bool { return strings.HasPrefix(reply, prefix) }
 	switch {
@@ -157,14 +204,6 @@ func hasNoPrimary(err error) bool {
 // a sentinel in its error, and that must not look like a missing session.
 func isNilReply(err error) bool {
 	return errors.Is(err, redis.Nil) && !hasNoPrimary(err)
-}
-
-// lookForNewPrimary makes a cluster client reload its map of slots. go-redis does that by itself
-// only for commands that it may resend.
-func (s *Store) lookForNewPrimary(ctx context.Context) {
-	if cluster, ok := s.client.(*redis.ClusterClient); ok {
-		cluster.ReloadState(ctx)
-	}
 }
 
 // sentOnce keeps go-redis from resending a command, which it does by default.

@@ -26,6 +26,7 @@ type Store struct {
 	// knowsNoUsers is true for a drop-in store without UserKey, all of whose sessions are anonymous.
 	knowsNoUsers bool
 
+	suspects        suspects
 	explainDeniedAt atomic.Pointer[time.Time] // when the account was last refused SESSION.EXPLAIN
 	hasSeenUser     atomic.Bool               // whether it has met a user's session, so the site records logins
 }
