@@ -1,16 +1,20 @@
 """Tests settings, connections, and the switch from Spring's Redis repositories."""
 
 import base64
+import contextlib
 import pathlib
 import re
+import signal
 import tempfile
+import time
 import unittest
 
 import servers
 from apps import NAMESPACE, Browser, Unexpected
 from cases import named
 from certificates import Authority
-from places import Place, Shards
+from on_disk import wait_for
+from places import Place, Shards, one_shard
 from shop import CONTEXT, PRINCIPAL, ShopCase, calls, id_of, sign_in, start, with_id
 from sockets_test import Stomp
 from tap import RESET
@@ -132,7 +136,7 @@ class Settings(ShopCase):
 
 
 class Resets(ShopCase):
-    def test_command_is_retried_once_after_a_connection_reset(self) -> None:
+    def test_command_is_retried_after_a_connection_reset(self) -> None:
         for app in (self.app, self.other_app("jedis")):
             browser, replies = self.login(app), [RESET]
             with app.tap.calling(lambda _: replies.pop() if replies else None):
@@ -140,7 +144,7 @@ class Resets(ShopCase):
         with app.tap.calling(lambda _: RESET):
             self.assertEqual(browser.status("/me"), 500)
 
-    def test_authage_is_computed_again_when_lettuce_resends_a_login(self) -> None:
+    def test_authage_is_computed_again_when_a_login_is_resent(self) -> None:
         ages: list[int] = []
 
         def drop_first(name: bytes) -> None:
@@ -199,6 +203,43 @@ class ClusterMode(unittest.TestCase):
             for app in apps * 3:
                 use_all(self, Browser(app), place.new_user(), place)
         self.assertEqual([app.tap.last for app in apps], [{}, {}], "not in cluster mode")
+
+    def readers_after(self, fault: signal.Signals, timeout: str) -> list[Browser]:
+        """Returns a user of Lettuce and one of Jedis, whose primary has just got the signal."""
+        nodes = self.enterContext(one_shard())
+        settings: dict[str, object] = {
+            "spring.data.redis.timeout": timeout,
+            "spring.data.redis.cluster.nodes": ",".join(
+                f"127.0.0.1:{node.client_port}" for node in nodes)}
+        browsers = [Browser(self.enterContext(start(nodes[0].port, client, settings=settings)))
+                    for client in ("lettuce", "jedis")]
+        for browser in browsers:
+            wait_for(lambda: browser.status("/login", user="ana") == 200)
+        with contextlib.closing(nodes[0].connect()) as client:
+            client.call("SET", "last", "")
+            client.call("WAIT", 2, 0)
+        nodes[0].server.process.send_signal(fault)
+        self.addCleanup(nodes[0].kill)
+        return browsers
+
+    def test_no_reading_page_fails_when_the_primary_is_killed(self) -> None:
+        browsers = self.readers_after(signal.SIGKILL, "5s")
+        for browser, sent in [(each, each.send("/me")) for each in browsers]:
+            self.assertEqual(browser.answer(sent)["user"], "ana")
+            self.assertEqual(len(browser.get("/devices")), 2)
+
+    def test_silent_primary_is_replaced_and_no_page_waits_for_two_timeouts(self) -> None:
+        def works(browser: Browser) -> bool:
+            began = time.monotonic()
+            status = browser.status("/me")
+            self.assertLess(time.monotonic() - began, 2 * timeout_s)
+            return status == 200
+
+        timeout_s = 3
+        for browser in reversed(self.readers_after(signal.SIGSTOP, f"{timeout_s}s")):
+            wait_for(lambda: works(browser))
+            browser.get("/set", key="cart", value="4")
+            self.assertEqual(browser.sees("cart"), ("ana", "4"))
 
 
 class TakeOver(ShopCase):

@@ -2,34 +2,29 @@ package cloakroom.spring;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import java.net.SocketException;
-import java.time.Duration;
+import cloakroom.spring.Retries.Effect;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.regex.Pattern;
 import org.springframework.core.NestedExceptionUtils;
 import org.springframework.dao.InvalidDataAccessApiUsageException;
 import org.springframework.dao.support.DataAccessUtils;
-import org.springframework.data.redis.connection.RedisClusterConnection;
 import org.springframework.data.redis.connection.RedisConnection;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
-import redis.clients.jedis.UnifiedJedis;
 
 /**
  * Sends the {@code SESSION.*} commands of one namespace. An argument is a byte array, a nested
  * list, or any other object, which is sent as text.
  *
- * <p>Each command must be idempotent, because it may be sent again after its reply was lost:
- * Lettuce does that by itself when it reconnects, and so does {@link #sendWithRetries}.
+ * <p>{@link Retries} may send a command again after its reply was lost. So each must be idempotent,
+ * unless {@link #effectOf} says otherwise.
  */
 record Commands(RedisConnectionFactory factory, String namespace) {
-  /** The codes with which a cluster answers during a failover, or while slots move. */
-  private static final Set<String> TEMPORARY_ERRORS =
-      Set.of("TRYAGAIN", "PARTIAL", "UNCERTAIN", "CLUSTERDOWN");
+  private static final Set<String> READS =
+      Set.of("GET", "LOAD", "READ", "LIST", "CHECK", "WHY", "ENDED");
 
   /**
    * The errors of a Cloakroom server that lacks a command or an option, or whose cluster has such a
@@ -41,9 +36,6 @@ record Commands(RedisConnectionFactory factory, String namespace) {
       + "|.* version 0\\.[1-7]\\.0 on all nodes)");
 
   private static final String UPGRADE_ADVICE = ". This needs Cloakroom 0.7.0 or later on all nodes";
-
-  private static final Duration RETRY_FOR = Duration.ofSeconds(3);
-  private static final Duration RETRY_AFTER = Duration.ofMillis(50);
 
   // The index of the argument by which a cluster client routes a command.
   private static final int ROUTE_BY_FIRST = 0;
@@ -88,45 +80,30 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   private Reply send(String name, int keyIndex, List<Object> nestedArgs) {
     List<Object> args = new ArrayList<>();
     addFlattened(args, nestedArgs);
-    return sendWithRetries(name, keyIndex, args);
-  }
-
-  /**
-   * Repeats a command for up to three seconds while the server answers with a temporary error, and
-   * once if the connection is reset. If this throws without an error reply, the server may or may
-   * not have run the command.
-   *
-   * <p>A timeout is not retried, although that would be safe. The request has then already waited
-   * for as long as the application allows with {@code spring.data.redis.timeout}. Each further
-   * attempt at a silent server would hold its thread for that long again.
-   */
-  private Reply sendWithRetries(String name, int keyIndex, List<Object> args) {
-    long beganNanos = System.nanoTime();
-    for (int attempt = 1; ; attempt++) {
-      try (RedisConnection connection = factory.getConnection()) {
-        return new Reply(sendOnce(connection, "SESSION." + name, args, keyIndex));
-      } catch (RuntimeException error) {
-        boolean isOutOfTime = System.nanoTime() - beganNanos > RETRY_FOR.toNanos();
-        if (isOutOfTime || !isWorthRetrying(error, attempt)) {
-          throw forCaller(DataAccessUtils.translateIfNecessary(error, factory), name, args);
-        }
-        LockSupport.parkNanos(RETRY_AFTER.toNanos());
-      }
+    Effect effect = effectOf(name, args);
+    try {
+      return new Reply(Retries.run(effect, () -> sendOnce(name, args, keyIndex, effect)));
+    } catch (RuntimeException error) {
+      throw forCaller(DataAccessUtils.translateIfNecessary(error, factory), name, args);
     }
   }
 
-  private static boolean isWorthRetrying(RuntimeException error, int attempt) {
-    // A client may notice that its server has restarted only when it sends the next command.
-    boolean isReset = NestedExceptionUtils.getRootCause(error) instanceof SocketException;
-    boolean isTemporary = TEMPORARY_ERRORS.contains(codeOf(error)) && !isUnsupported(error);
-    return (isReset && attempt == 1) || isTemporary;
+  private static Effect effectOf(String name, List<Object> args) {
+    if (READS.contains(name)) {
+      return Effect.READ;
+    }
+    // A second `REVOKE ns user ALL` could end a later login. A handle names one login for good.
+    return name.equals("REVOKE") && args.get(2).equals("ALL") ? Effect.ONCE : Effect.IDEMPOTENT;
   }
 
-  static byte[][] encode(List<Object> args) {
+  static byte[] encode(Object arg) {
+    return arg instanceof byte[] bytes ? bytes : arg.toString().getBytes(UTF_8);
+  }
+
+  static byte[][] encodeAll(List<Object> args) {
     byte[][] encoded = new byte[args.size()][];
     for (int at = 0; at < encoded.length; at++) {
-      Object arg = args.get(at);
-      encoded[at] = arg instanceof byte[] bytes ? bytes : arg.toString().getBytes(UTF_8);
+      encoded[at] = encode(args.get(at));
     }
     return encoded;
   }
@@ -139,7 +116,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
       RuntimeException error, String name, List<Object> args) {
     String reply = messageOf(error);
     String message = isUnsupported(error) ? reply : reply.split(", with args", 2)[0];
-    for (byte[] arg : encode(args)) {
+    for (byte[] arg : encodeAll(args)) {
       if (arg.length >= Records.TOKEN_LENGTH_MIN) {
         message = message.replace(new String(arg, UTF_8), "(redacted)");
       }
@@ -153,15 +130,44 @@ record Commands(RedisConnectionFactory factory, String namespace) {
     return message.equals(reply) ? error : new InvalidDataAccessApiUsageException(message);
   }
 
-  private Object sendOnce(
-      RedisConnection connection, String name, List<Object> args, int keyIndex) {
-    if (connection.getNativeConnection().getClass().getName().startsWith("io.lettuce.")) {
-      return new LettuceCommand(name).send(factory, connection, args, keyIndex);
+  private Object sendOnce(String name, List<Object> args, int keyIndex, Effect effect) {
+    RedisConnection connection = Retries.connecting(factory::getConnection);
+    boolean isUnanswered = false;
+    try {
+      return sendOn(connection, "SESSION." + name, args, keyIndex, effect);
+    } catch (RuntimeException error) {
+      isUnanswered = Retries.isUnanswered(error);
+      throw error;
+    } finally {
+      if (isUnanswered) {
+        closeInBackground(connection);
+      } else {
+        connection.close();
+      }
     }
-    if (connection instanceof RedisClusterConnection && isJedis(connection)) {
-      return JedisCluster.send(connection, name, encode(args), keyIndex);
+  }
+
+  private Object sendOn(
+      RedisConnection connection, String name, List<Object> args, int keyIndex, Effect effect) {
+    Object library = Retries.connecting(connection::getNativeConnection);
+    if (library.getClass().getName().startsWith("io.lettuce.")) {
+      return new LettuceCommand(factory, name, args, keyIndex, effect).send(connection);
     }
-    return connection.execute(name, encode(args));
+    if (isJedis(connection)) {
+      return new JedisCommand(name, args, keyIndex).send(connection);
+    }
+    return connection.execute(name, encodeAll(args));
+  }
+
+  /** A pool replaces a broken connection at once, and would wait for a silent server again. */
+  static void closeInBackground(AutoCloseable connection) {
+    Thread.startVirtualThread(() -> {
+      try {
+        connection.close();
+      } catch (Exception _) {
+        // The pool has dropped the connection, but could not replace it.
+      }
+    });
   }
 
   private static void addFlattened(List<Object> args, List<?> nestedArgs) {
@@ -171,14 +177,6 @@ record Commands(RedisConnectionFactory factory, String namespace) {
       } else {
         args.add(arg);
       }
-    }
-  }
-
-  /** Routes a command by its key. Spring's {@code execute} picks any node, even a failed one. */
-  private static final class JedisCluster {
-    static Object send(RedisConnection connection, String name, byte[][] args, int keyIndex) {
-      var cluster = (UnifiedJedis) connection.getNativeConnection();
-      return cluster.sendCommand(args[keyIndex], () -> name.getBytes(UTF_8), args);
     }
   }
 

@@ -3,10 +3,19 @@ package cloakroom.spring;
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
 import cloakroom.spring.Commands.AuthAge;
-import io.lettuce.core.LettuceFutures;
-import io.lettuce.core.api.async.BaseRedisAsyncCommands;
+import cloakroom.spring.Retries.Effect;
+import cloakroom.spring.Retries.NotSentException;
+import io.lettuce.core.RedisCommandInterruptedException;
+import io.lettuce.core.RedisCommandTimeoutException;
+import io.lettuce.core.RedisConnectionException;
+import io.lettuce.core.RedisException;
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.api.async.RedisAsyncCommands;
+import io.lettuce.core.cluster.api.async.RedisAdvancedClusterAsyncCommands;
 import io.lettuce.core.codec.ByteArrayCodec;
 import io.lettuce.core.output.CommandOutput;
+import io.lettuce.core.protocol.AsyncCommand;
+import io.lettuce.core.protocol.Command;
 import io.lettuce.core.protocol.CommandArgs;
 import io.lettuce.core.protocol.ProtocolKeyword;
 import io.netty.buffer.ByteBuf;
@@ -15,45 +24,169 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.springframework.data.redis.connection.RedisConnection;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 
 /**
- * A command that Lettuce does not know. Spring's {@code execute} would route it by its first
- * argument, and reduce the reply to one string.
+ * One attempt to run a command that Lettuce does not know. Spring's {@code execute} would route it
+ * by its first argument, and reduce the reply to one string.
+ *
+ * <p>When a connection breaks, Lettuce holds its commands back until the timeout, and resends them
+ * if it reconnects. This class fails the attempt instead, so that {@link Retries} can decide.
  */
-record LettuceCommand(String name) implements ProtocolKeyword {
+final class LettuceCommand {
   private static final long DEFAULT_TIMEOUT_MS = 60_000;
+  private static final long CHECK_EVERY_MS = 50;
 
-  @Override
-  public byte[] getBytes() {
-    return name.getBytes(US_ASCII);
+  private final RedisConnectionFactory factory;
+  private final String name;
+  private final List<Object> args;
+  private final int keyIndex;
+  private final Effect effect;
+  private final long beganNanos = System.nanoTime();
+
+  /** Null outside a cluster. */
+  private LettuceRoute route;
+
+  LettuceCommand(
+      RedisConnectionFactory factory, String name, List<Object> args, int keyIndex, Effect effect) {
+    this.factory = factory;
+    this.name = name;
+    this.args = args;
+    this.keyIndex = keyIndex;
+    this.effect = effect;
   }
 
-  @Override
-  public String toString() {
-    return name;
+  // Spring gives no other access to the connection than the deprecated getStatefulConnection.
+  @SuppressWarnings({"unchecked", "deprecation"})
+  Object send(RedisConnection connection) {
+    Object commands = connection.getNativeConnection();
+    if (!(commands instanceof RedisAdvancedClusterAsyncCommands)) {
+      return sendOn(((RedisAsyncCommands<byte[], byte[]>) commands).getStatefulConnection());
+    }
+    var inCluster = (RedisAdvancedClusterAsyncCommands<byte[], byte[]>) commands;
+    byte[] key = Commands.encode(args.get(keyIndex));
+    route = new LettuceRoute(factory, inCluster.getStatefulConnection(), key);
+    try {
+      return sendOn(Retries.connecting(() -> await(route.connect(), null)));
+    } catch (RuntimeException error) {
+      if (Retries.isUnanswered(error)) {
+        route.suspect();
+      }
+      throw error;
+    }
   }
 
-  @SuppressWarnings("unchecked")
-  Object send(
-      RedisConnectionFactory factory, RedisConnection connection, List<Object> args, int keyIndex) {
+  private Object sendOn(StatefulRedisConnection<byte[], byte[]> connection) {
+    if (!connection.isOpen()) {
+      throw new NotSentException(closed());
+    }
     boolean hasAuthAge = AuthAge.indexIn(args) >= 0;
-    Args encoded = hasAuthAge ? new ArgsWithAuthAge(args, keyIndex) : new Args(args, keyIndex);
-    var commands = (BaseRedisAsyncCommands<byte[], byte[]>) connection.getNativeConnection();
+    var reply = new SentOnce(
+        name, hasAuthAge ? new ArgsWithAuthAge(args, keyIndex) : new Args(args, keyIndex));
+    connection.dispatch(reply);
+    try {
+      return await(reply, connection);
+    } catch (RuntimeException error) {
+      boolean wasSent = reply.withdraw();
+      throw wasSent || !Retries.isUnanswered(error) ? error : new NotSentException(error);
+    }
+  }
+
+  /** Waits for the reply on a connection, or for the connection itself if that is null. */
+  private <T> T await(Future<T> result, StatefulRedisConnection<byte[], byte[]> connection) {
+    while (true) {
+      try {
+        return result.get(CHECK_EVERY_MS, TimeUnit.MILLISECONDS);
+      } catch (TimeoutException _) {
+        checkStillWorthWaiting(connection);
+      } catch (CancellationException _) {
+        throw closed();
+      } catch (ExecutionException error) {
+        throw error.getCause() instanceof RuntimeException cause
+            ? cause : new RedisException(error.getCause());
+      } catch (InterruptedException error) {
+        Thread.currentThread().interrupt();
+        throw new RedisCommandInterruptedException(error);
+      }
+    }
+  }
+
+  private void checkStillWorthWaiting(StatefulRedisConnection<byte[], byte[]> connection) {
+    if (connection != null && !connection.isOpen()) {
+      throw closed();
+    }
+    long waitedMs = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - beganNanos);
     long timeoutMs = factory instanceof LettuceConnectionFactory lettuce
         ? lettuce.getTimeout() : DEFAULT_TIMEOUT_MS;
-    var reply = commands.dispatch(this, new Output(), encoded);
-    return LettuceFutures.awaitOrCancel(reply, timeoutMs, TimeUnit.MILLISECONDS);
+    if (timeoutMs > 0 && waitedMs >= timeoutMs) {
+      throw new RedisCommandTimeoutException(name + " timed out after " + timeoutMs + " ms");
+    }
+    if (route != null && waitedMs >= Suspects.SUSPECT_AFTER.toMillis() && route.hasDetour()) {
+      route.suspect();
+      // A primary that is only busy would still run a write, perhaps after the request's next one.
+      if (connection == null || effect == Effect.READ) {
+        throw new RedisConnectionException("The primary has not answered " + name);
+      }
+    }
+  }
+
+  private static RedisConnectionException closed() {
+    return new RedisConnectionException("The connection has closed");
+  }
+
+  private record Keyword(String name) implements ProtocolKeyword {
+    @Override
+    public byte[] getBytes() {
+      return name.getBytes(US_ASCII);
+    }
+
+    @Override
+    public String toString() {
+      return name;
+    }
+  }
+
+  /** Lettuce expects a reply to all that it writes, so a second write becomes a PING. */
+  private static final class SentOnce extends AsyncCommand<byte[], byte[], Object> {
+    private static final byte[] PING = "*1\r\n$4\r\nPING\r\n".getBytes(US_ASCII);
+
+    private final AtomicBoolean mayWrite = new AtomicBoolean(true);
+
+    SentOnce(String name, Args args) {
+      super(new Command<>(new Keyword(name), new Output(), args));
+    }
+
+    @Override
+    public void encode(ByteBuf buffer) {
+      if (mayWrite.getAndSet(false)) {
+        super.encode(buffer);
+      } else {
+        buffer.writeBytes(PING);
+        cancel(true);
+      }
+    }
+
+    /** Keeps Lettuce from sending the command later, and returns whether it has sent it. */
+    boolean withdraw() {
+      boolean wasSent = !mayWrite.getAndSet(false);
+      cancel(true);
+      return wasSent;
+    }
   }
 
   /** A command's arguments, one of which is the key by which Lettuce routes it. */
   private static class Args extends CommandArgs<byte[], byte[]> {
     Args(List<Object> args, int keyIndex) {
       super(ByteArrayCodec.INSTANCE);
-      byte[][] encoded = Commands.encode(args);
+      byte[][] encoded = Commands.encodeAll(args);
       for (int at = 0; at < encoded.length; at++) {
         if (at == keyIndex) {
           addKey(encoded[at]);
@@ -64,7 +197,7 @@ record LettuceCommand(String name) implements ProtocolKeyword {
     }
   }
 
-  /** Arguments that recompute AUTHAGE on each send, as Lettuce resends after a reconnect. */
+  /** Arguments that recompute AUTHAGE when they are written, as Lettuce may queue them. */
   private static final class ArgsWithAuthAge extends Args {
     private final List<Object> args;
     private final int keyIndex;
@@ -81,11 +214,7 @@ record LettuceCommand(String name) implements ProtocolKeyword {
     }
   }
 
-  /**
-   * Collects a reply of any shape, using a stack for nested lists. If the connection breaks during
-   * a reply, Lettuce resends the command and reuses this object, so unfinished lists may remain at
-   * the bottom of the stack.
-   */
+  /** Collects a reply of any shape, using a stack for nested lists. */
   private static final class Output extends CommandOutput<byte[], byte[], Object> {
     private final Deque<List<Object>> lists = new ArrayDeque<>();
     private boolean isScalar;

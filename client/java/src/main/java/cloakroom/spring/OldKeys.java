@@ -206,7 +206,8 @@ record OldKeys(
   }
 
   private Map<String, byte[]> readHash(String id) {
-    return redis.<String, byte[]>opsForHash().entries(keyOf(id));
+    return Retries.run(
+        Retries.Effect.READ, () -> redis.<String, byte[]>opsForHash().entries(keyOf(id)));
   }
 
   private void deleteKeys(String id, Session old) {

@@ -104,6 +104,9 @@ final class RequestState {
   /** Whether the request is marked as passive, and the application has changed nothing so far. */
   boolean isPassive;
 
+  /** The request's latest command that could not reach the server in time, or null. */
+  Retries.Outage outage;
+
   /** The extension that is due for the request's own session, or null. */
   Extension extension;
 
