@@ -87,7 +87,7 @@ module Cloakroom
       #   first_attempt_option  an option that is left out when the command is resent after a lost reply
       def insist(*args, despite: UNCERTAIN, began: nil, first_attempt_option: nil)
         @outage.outlast(despite, insists: true) do
-          execute([*args, *first_attempt_option]) { |redis, bytes| redis.call(*bytes, *login_time(began)) }
+          execute([*args, *first_attempt_option]) { |redis, bytes| redis.call(*bytes, *login_time(redis, began)) }
         rescue Redis::BaseError => e
           first_attempt_option = nil if e.is_a?(Redis::BaseConnectionError) || e.message.start_with?(*despite)
           raise
@@ -116,8 +116,9 @@ module Cloakroom
       # Both redis-rb 4's option +cluster+ and the gem redis-clustering ignore +without_reconnect+.
       def cluster_aware?(redis) = redis.is_a?(Redis) && redis._client.class.name.to_s.start_with?("Redis::Cluster")
 
-      # The option that tells the server when a login +began+.
-      def login_time(began)
+      # The option that tells the server when a login +began+. A PING connects first, or the age would lack that time.
+      def login_time(redis, began)
+        ping(redis) if began && redis.respond_to?(:connected?) && !redis.connected?
         case began
         when nil then []
         when Time then ["AUTHAT", AuthAge.milliseconds(began)]
