@@ -149,8 +149,7 @@ var (
 	}
 	// uncertainReplies begin the errors of a server that does not know the outcome itself. They
 	// count as a lost reply on purpose: a failover usually ends within retryPeriod, and the next
-	// attempt then gets a definite answer. A package that resends only once, as Python's does,
-	// reports them instead.
+	// attempt then gets a definite answer.
 	//
 	// Any other NOREPLICAS than the one above is in neither list. The primary has applied that
 	// write, but its replicas have not confirmed it. The caller gets the error, which is no refusal.

@@ -213,6 +213,7 @@ class Cookies(Pages):
         login = "start(secret: 'x'); %s $_SESSION['user'] = 'ana';"
         with thief.slow("/", **self.words("$_SERVER['REQUEST_TIME_FLOAT'] -= 0.1;" + login % WAIT)):
             self.place.call("SESSION.REVOKE", "shop", "ana", "ALL")
+            self.place.call("BLPOP", "nothing", "0.01")  # the login follows in a later millisecond
             self.page(login % "")
             self.page("usleep(500000); start()->rememberFor(9000);")
         self.assertEqual((self.session(thief), self.session()["user"]), ([], "ana"))

@@ -38,7 +38,10 @@ module AuthAgeCases
     define_method("test_login_from_before_a_revocation_joins_no_later_login_with_#{name}") do
       with_secret
       # The server takes a request to be younger by the time that its command was under way.
-      slow = proc { |own, *rest| own.to_hash && sleep(0.1) && revoke(8) && visit(&form).then { form.call(own, *rest) } }
+      slow = proc do |own, *rest|
+        own.to_hash && sleep(0.1) && revoke(8) && let_time_pass
+        visit(&form).then { form.call(own, *rest) }
+      end
       [method(:fill_cart), method(:log_in)].each do |start|
         @cookie = nil
         start.call

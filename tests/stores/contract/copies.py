@@ -120,7 +120,9 @@ class Copies(StoreCase):
         """A lazy session is read only after the password check, which takes a while."""
         cases = (self.visitor, "after"), (self.logged_in, "before"), (self.logged_in, "after")
         # Rails's CSRF check, which its test site leaves out, reads a user's session at once.
-        for start, moment in cases[:1] if self.folder.name == "rails" else cases:
+        # An app reads both replies, so the stores need not join its second form to a user's first.
+        is_visitors_only = self.folder.name == "rails" or isinstance(self, BearerCopies)
+        for start, moment in cases[:1] if is_visitors_only else cases:
             with self.subTest(start.__name__, moment=moment):
                 self.setUp()
                 first = start()
