@@ -81,7 +81,7 @@ run_tests() {
   skips=$(awk -f .dev/skipped_cases.awk "${results:-/dev/null}" "$log")
   echo "$skips" >>"${results:-/dev/null}"
   if [ "${CLOAKROOM_SIM_STATS:-0}" != 0 ]; then  # ctest hides the output of tests that pass
-    grep -aE '^([0-9]+ seeds[,:]|records |dropped |kills |delays )|: found by seed [0-9]+: ' "$log" |
+    grep -aE '^([0-9]+ seeds[,:]|excused in |records |dropped |kills |delays )|: found by seed [0-9]+: ' "$log" |
       sed '1i Statistics of the simulations, and the seeds that found the planted bugs:' || true
   fi
   return "$status"

@@ -132,8 +132,11 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
            .change = [this](Topology& next) { return ChangeTopology(next); },
            .wind_down =
                [this] {
-                 return logins_->cross_shard().WindDown(!rows_->is_awaited() &&
-                                                        !events_.has_unfinished_commands());
+                 if (InjectBug(Bug::kLosesLoginAtHandOver)) return true;
+                 const bool is_idle = !rows_->is_awaited() && !events_.has_unfinished_commands();
+                 // In a single shard, the phase only holds back scripts.
+                 return rpc_->wind_down.Poll(rpc_->NowUs(), events_.is_busy(), is_idle) ||
+                        rpc_->epoch == 0;
                },
            .recall_reads = [this] { return read_grants_->Recall(); },
            .may_take_over = [this](NodeId node) { return disks_->MayTakeOver(*topology(), node); },
@@ -447,7 +450,18 @@ bool ClusterNode::BeginIteration() {
   if (!serves) logins_->Stop();
   LearnSlots();
   events_.primary_changed(serves);
+  if (serves) {
+    became_primary_ms_ = shard_->steady();
+    first_record_ = rpc_->Await(AckLevel::kReplicas);
+  }
   return true;
+}
+
+bool ClusterNode::DelaysScripts() const {
+  constexpr TimeMs kReplicasConnectMs = 500;
+  if (!is_here_ || InjectBug(Bug::kScriptsDelayHandOver)) return false;
+  return rpc_->wind_down.is_on() || (shard_->steady() - became_primary_ms_ < kReplicasConnectMs &&
+                                     !shard_->HasReached(AckLevel::kReplicas, first_record_));
 }
 
 bool ClusterNode::EndIteration(int64_t slice_us, size_t served) {

@@ -209,6 +209,7 @@ class ClusterNode final : public ClusterControl {
                bool by_all_shards) override;
   [[nodiscard]] RemoteSubscribers* subscribers() override { return subscribers_.get(); }
   [[nodiscard]] Moves moves() const override;
+  [[nodiscard]] bool DelaysScripts() const override;
   [[nodiscard]] CrossShardLogins* logins() override {
     return had_many_ ? &logins_->cross_shard() : nullptr;
   }
@@ -314,6 +315,8 @@ class ClusterNode final : public ClusterControl {
   bool slots_are_free_ = false;            // a slots_released event is pending
   bool topology_is_new_ = false;           // a topology_changed event is pending
   std::vector<ShardId> with_new_primary_;  // shards with a pending other_primary_changed event
+  uint64_t first_record_ = 0;              // the newest record when this node became the primary
+  TimeMs became_primary_ms_ = 0;           // steady time
   bool is_here_ = false;                   // the role last reported by `primary_changed`
   bool holds_replies_ = false;             // `may_answer` last returned false
   bool has_shard_ = false;                 // according to the newest topology

@@ -51,18 +51,17 @@ void Clients::Accept(StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
   // Allow a few connections above maxclients: only the first request shows whether the peer is a
   // replica.
   const size_t late = kReplicaFiles * (over_limit_.size() + 1);
-  if (full && (replication_ == nullptr || files + late > settings_.clients_max + kOverLimitFiles)) {
-    if (!with_tls) static_cast<void>(stream->TryWrite(kTooManyClients));
+  const auto refuse = [&](std::string_view error) {
     ++iteration_.counters().refused_connections;
-    return;
-  }
+    if (with_tls) return;
+    dispatcher_.meter().CountError(error);
+    static_cast<void>(stream->TryWrite(error));
+  };
+  if (full && (replication_ == nullptr || files + late > settings_.clients_max + kOverLimitFiles))
+    return refuse(kTooManyClients);
   const bool denied =
       settings_.protected_mode && accounts_.default_user().IsOpen() && !stream->info().loopback;
-  if (denied && !with_tls) {
-    static_cast<void>(stream->TryWrite(kProtectedMode));
-    ++iteration_.counters().refused_connections;
-    return;
-  }
+  if (denied && !with_tls) return refuse(kProtectedMode);
   if (!full && !denied) ++iteration_.counters().accepted_connections;
   stream->SetKeepAlive(settings_.tcp_keepalive_s);
   if (with_tls)

@@ -1,5 +1,7 @@
 #include "redis_compat/connections/iteration.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -72,7 +74,7 @@ Iteration::Iteration(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& schedu
       destroy_(std::move(destroy)),
       client_memory_(dispatcher.executor().buffers(), settings),
       queues_(scheduler),
-      replies_(dispatcher.shard(), meter, scheduler, settings, queues_, client_memory_, counters_),
+      replies_(dispatcher, meter, scheduler, settings, queues_, client_memory_, counters_),
       acks_(dispatcher, meter, scheduler, control, replies_),
       waiters_(scheduler, dispatcher.shard(), queues_),
       blocked_(dispatcher, waiters_, queues_, replies_) {}
@@ -528,13 +530,9 @@ void Iteration::EndMalformed(Connection& connection) {
   }
   Log(LogLevel::kVerbose, "{} from client {}", connection.parse_error(),
       connection.client.origin.address);
-  if (connection.client.options.reply_mode == ReplyMode::kOn) {
-    std::string& out = connection.output.Writer(replies_.pool());
-    const size_t start = out.size();
-    out.append("-ERR ").append(connection.parse_error()).append("\r\n");
-    dispatcher_.meter().CountError(std::string_view(out).substr(start));
-  }
-  replies_.CloseAfterReply(connection);
+  if (connection.client.options.reply_mode != ReplyMode::kOn)
+    return replies_.CloseAfterReply(connection);
+  replies_.CloseWithError(connection, fmt::format("-ERR {}\r\n", connection.parse_error()));
 }
 
 void Iteration::AfterGroup() {

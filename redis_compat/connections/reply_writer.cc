@@ -8,10 +8,11 @@
 
 namespace cloakroom {
 
-ReplyWriter::ReplyWriter(const Shard& shard, LoopMeter& meter, Scheduler& scheduler,
+ReplyWriter::ReplyWriter(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler,
                          const Settings& settings, ConnectionQueues& queues,
                          ClientMemory& client_memory, ConnectionCounters& counters)
-    : shard_(shard),
+    : shard_(dispatcher.shard()),
+      errors_(dispatcher.meter()),
       meter_(meter),
       scheduler_(scheduler),
       settings_(settings),
@@ -70,11 +71,17 @@ void ReplyWriter::CloseAfterReply(Connection& connection) {
   NeedsFlush(connection);
 }
 
+void ReplyWriter::CloseWithError(Connection& connection, std::string_view error) {
+  if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
+  errors_.CountError(error);
+  connection.output.Writer(pool_).append(error);
+  CloseAfterReply(connection);
+}
+
 void ReplyWriter::RefuseConnection(Connection& connection, std::string_view error) {
   if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
   ++counters_.refused_connections;
-  connection.output.Writer(pool_).append(error);
-  CloseAfterReply(connection);
+  CloseWithError(connection, error);
 }
 
 size_t ReplyWriter::LimitedReplyBytes(const Connection& connection) const {

@@ -14,6 +14,7 @@
 #include "redis_compat/connections/connection.h"
 #include "redis_compat/connections/connection_queues.h"
 #include "redis_compat/connections/loop_meter.h"
+#include "redis_compat/dispatch/dispatcher.h"
 #include "store/env/scheduler.h"
 #include "store/shard/shard.h"
 
@@ -33,8 +34,9 @@ class ReplyWriter {
   static constexpr size_t kOutputMax = size_t{64} << 20;
   static constexpr size_t kOutputTotalMax = size_t{256} << 20;
 
-  ReplyWriter(const Shard& shard, LoopMeter& meter, Scheduler& scheduler, const Settings& settings,
-              ConnectionQueues& queues, ClientMemory& client_memory, ConnectionCounters& counters);
+  ReplyWriter(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler,
+              const Settings& settings, ConnectionQueues& queues, ClientMemory& client_memory,
+              ConnectionCounters& counters);
 
   /// Reusable output memory: see OutputBuffer::Writer.
   [[nodiscard]] StringPool& pool() { return pool_; }
@@ -52,7 +54,9 @@ class ReplyWriter {
   [[nodiscard]] bool pushed_late() const { return pushed_late_; }
   /// Closes a connection when its output has been sent.
   void CloseAfterReply(Connection& connection);
-  /// Sends `error` and closes the connection, counting it as refused.
+  /// Sends an error that answers no command, and closes the connection.
+  void CloseWithError(Connection& connection, std::string_view error);
+  /// Like CloseWithError, and counts the connection as refused.
   void RefuseConnection(Connection& connection, std::string_view error);
 
   // Output limits.
@@ -134,6 +138,7 @@ class ReplyWriter {
   [[nodiscard]] size_t LimitedReplyBytes(const Connection& connection) const;
 
   const Shard& shard_;
+  CommandMeter& errors_;
   LoopMeter& meter_;
   Scheduler& scheduler_;
   const Settings& settings_;

@@ -10,6 +10,7 @@
 #include "redis_compat/dispatch/unknown_command.h"
 #include "redis_compat/tracking/tracking.h"
 #include "store/base/hash.h"
+#include "store/base/inject_bug.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/sessions/session_space.h"
 
@@ -41,6 +42,8 @@ bool MayRunScripts(const ClientState& client, const Command& command) {
   return (command.spec->flags & kRunsScripts) != 0 ||
          ((command.spec->flags & kRunsQueue) != 0 && client.multi.queue.AnyHas(kRunsScripts));
 }
+
+constexpr TimeMs kScriptRetryMs = 2;
 
 Dispatcher::Outcome Postpone(ClientState& client, const WaitReason& reason) {
   client.wait.reason = reason;
@@ -164,6 +167,13 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
   }
   if (!refusal && Postpones(client, args, *command)) [[unlikely]]
     return Postpone(client, await::Event::kUnpaused);
+  const bool runs = !refusal && (!client.multi.is_open || (command->spec->flags & kNotQueued) != 0);
+  const bool runs_scripts = runs && MayRunScripts(client, *command);
+  if (runs_scripts && server_.cluster != nullptr && !client.wait.has_call() &&
+      server_.cluster->DelaysScripts()) [[unlikely]] {
+    client.wait.until_ms = shard().steady() + kScriptRetryMs;
+    return Postpone(client, await::Timeout{});
+  }
   began_reading_us_ = executor_.StartTiming();
   client.reply.budget = SIZE_MAX;
   if (BufferBudget& buffers = executor_.buffers(); buffers.limited() && !refusal) {
@@ -178,8 +188,8 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
     client.options.reply_mode = ReplyMode::kSkip;
   if (command != nullptr) client.RecordCommand(command->full_name);
 
-  if (!refusal && (!client.multi.is_open || (command->spec->flags & kNotQueued) != 0)) [[likely]] {
-    if (!MayRunScripts(client, *command)) [[likely]] {
+  if (runs) [[likely]] {
+    if (!runs_scripts) [[likely]] {
       executor_.Call(client, args, *command, prepared.first_key, prepared.token(), out);
     } else if (executor_.scripts().Begin(client, args, *command, prepared.first_key,
                                          began_reading_us_)) {

@@ -34,6 +34,7 @@ struct ChannelContext {
   Clock& clock;
   const Shard& shard;
   Iteration& iteration;
+  CommandMeter& meter;  // counts the errors that no primary has made, and so none has counted
   const SlotRouter& router;
   Primaries& primaries;
   Tracking& tracking;

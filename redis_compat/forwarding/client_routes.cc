@@ -19,6 +19,7 @@ ClientRoutes::ClientRoutes(const ServerEnv& env, Iteration& iteration, Dispatche
       context_{.clock = env.clock,
                .shard = dispatcher.shard(),
                .iteration = iteration,
+               .meter = dispatcher.meter(),
                .router = router,
                .primaries = primaries_,
                .tracking = dispatcher.services().tracking(),
@@ -107,7 +108,7 @@ void ClientRoutes::CheckWritesToGone(ShardId shard) {
 void ClientRoutes::Retry() {
   retry_due_ = false;
   for (PrimaryChannel* const channel : std::exchange(waiting_, {})) {
-    if (channel->WaitedUs() >= kPrimaryWaitMs * 1000 || !primaries_.has_cluster())
+    if (channel->IsOverdue() || !primaries_.has_cluster())
       channel->GiveUp();
     else if (!channel->Reopen())
       waiting_.push_back(channel);
@@ -136,6 +137,7 @@ void ClientRoutes::AwaitPrimary(PrimaryChannel& channel) {
   // The owner of a slot may have ended the channel because the slot has just moved.
   if (context_.router.has_many()) changed_us_ = context_.clock.MonotonicUs();
   RetrySoon();
+  if (channel.IsOverdue()) retry_timer_->Start(0);
 }
 
 ClientRoute& ClientRoutes::Of(Connection& connection) {

@@ -198,6 +198,10 @@ std::optional<std::string> Gatherer::ReplyOrRepeat(ClientRoute& route, const Gat
     // Ignore the first attempt's duration, which may be long only because a shard was paused.
     delay_ms = SessionTransits::DelayAfter(last.attempts() == 1 ? 0 : round_us);
   }
+  const CommandSpec& spec = *command->spec;
+  if ((spec.flags & kWrite) != 0 && UsesNamespace(spec) && route.order().IsAbandoned() &&
+      !InjectBug(Bug::kRepeatsAbandonedCommand))
+    return "-PARTIAL The connection has ended, so the command was not completed: repeat it\r\n";
   AskAll(route, *command, Args(args), last.muted(), delay_ms);
   route.order().gathering()->Continue(last);
   return std::nullopt;

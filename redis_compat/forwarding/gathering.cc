@@ -12,14 +12,19 @@
 namespace cloakroom {
 namespace {
 
+/// Prefers the errors after which the command may have had an effect. Any other error, such as
+/// VERCONFLICT, would tell the client that it had none.
+const ShardReply* WeightiestError(const ShardReplies& replies) {
+  for (const std::string_view code : {"-UNCERTAIN", "-NOREPLICAS"})
+    for (const ShardReply& reply : replies.all)
+      if (reply.bytes.starts_with(code)) return &reply;
+  return replies.FirstFailed();
+}
+
 /// Returns the error of a multi-shard command. It is PARTIAL if another shard or an earlier attempt
 /// has executed the command.
 std::string GatheredError(const ShardReplies& replies) {
-  // UNCERTAIN takes precedence, because any other error says that the command had no effect.
-  const auto uncertain = std::ranges::find_if(
-      replies.all, [](const ShardReply& reply) { return reply.bytes.starts_with("-UNCERTAIN"); });
-  const ShardReply* const failed =
-      uncertain == replies.all.end() ? replies.FirstFailed() : &*uncertain;
+  const ShardReply* const failed = WeightiestError(replies);
   if (failed == nullptr)
     return "-PARTIAL The shards did not agree on slot ownership in time: retry the command\r\n";
   const auto has_effect = [](const ShardReply& reply) {
@@ -83,6 +88,11 @@ ShardReplies Gathering::Replies() const {
                           (part.role == Part::kOptional && !part.reply.starts_with('-'))))
       replies.all.push_back({part.shard, part.keys, part.reply, part.restarted});
   return replies;
+}
+
+bool Gathering::WasSentByShard(std::string_view reply) const {
+  return std::ranges::any_of(
+      parts_, [reply](const Part& part) { return !part.is_substitute && part.reply == reply; });
 }
 
 bool Gathering::agrees() const {

@@ -53,9 +53,14 @@ class Gathering {
     DCHECK(!done());  // each part ends once
     ++ended_;
   }
-  /// Completes a part with `reply`.
-  void Settle(size_t part, std::string_view reply) {
+  /// Appends a reply that this node gives in place of the shard.
+  void Substitute(size_t part, std::string_view reply) {
     Append(part, reply);
+    parts_[part].is_substitute = true;
+  }
+  /// Completes a part with such a reply.
+  void Settle(size_t part, std::string_view reply) {
+    Substitute(part, reply);
     End(part);
   }
   /// Ends a part without a reply: its shard was removed, or its transaction must be divided again.
@@ -79,6 +84,8 @@ class Gathering {
     if (parts_[part].dropped) return std::nullopt;
     return parts_[part].reply;
   }
+  /// Whether `reply` only passes on that of a shard.
+  [[nodiscard]] bool WasSentByShard(std::string_view reply) const;
   /// Whether all shards have reported the same slot owners. If not, a slot may have been missed.
   [[nodiscard]] bool agrees() const;
   /// Whether another attempt may give a better reply.
@@ -97,6 +104,7 @@ class Gathering {
     enum Role : uint8_t { kAnswer, kOptional, kOwners, kTransits, kIgnored } role = kAnswer;
     bool dropped = false;
     bool restarted = false;
+    bool is_substitute = false;
   };
   [[nodiscard]] size_t ExpectAs(Part::Role role);
   [[nodiscard]] ShardReplies Replies() const;

@@ -118,6 +118,8 @@ void PrimaryChannel::Add(ForwardedRequests::Request request) {
   // A part has no ticket, and its Gathering outlives it. EndRequest checks the same.
   DCHECK(request.part == 0 || (request.ticket == 0 && order_.gathering() != nullptr));
   has_written_ = has_written_ || !request.repeatable;
+  if (const TimeMs waited_ms = order_.WaitedBehindMs(); waited_ms > 0 && !waits_since_us_)
+    waits_since_us_ = context_.clock.MonotonicUs() - waited_ms * 1000;
   if (request.ticket == 0 && request.part == 0) request.ticket = order_.TakeTicket(requests_);
   requests_.Add(std::move(request));
   connection_.forwarded_bytes += requests_.back().bytes;
@@ -251,7 +253,7 @@ bool PrimaryChannel::Reroute() {
       });
   AnswerLost();
   if (!idle()) return true;
-  waits_since_us_ = 0;
+  waits_since_us_.reset();
   Report();  // dropping a part may have completed a multi-shard request
   return !idle();
 }
@@ -302,17 +304,20 @@ void PrimaryChannel::Write() {
 
 void PrimaryChannel::Wait() {
   if (std::exchange(waiting_, true)) return;
-  const int64_t now_us = context_.clock.MonotonicUs();
-  if (waits_since_us_ == 0 || now_us - opened_us_ > kSteadyUs) waits_since_us_ = now_us;
+  if (!waits_since_us_) waits_since_us_ = context_.clock.MonotonicUs();
   context_.await_primary(*this);
 }
 
-int64_t PrimaryChannel::WaitedUs() const { return context_.clock.MonotonicUs() - waits_since_us_; }
+bool PrimaryChannel::IsOverdue() const {
+  DCHECK(waiting_ && waits_since_us_);
+  return context_.clock.MonotonicUs() - *waits_since_us_ >= kPrimaryWaitMs * 1000;
+}
 
 void PrimaryChannel::GiveUp() {
   DCHECK(waiting_ && stream_ == nullptr);  // so no reply can follow the errors
   waiting_ = false;
-  waits_since_us_ = 0;
+  waits_since_us_.reset();
+  order_.RecordRefusal();
   for (AnswerLost(); !requests_.empty(); AnswerLost()) {
     ++context_.counters.refused;
     Answer(context_.primaries.has_cluster() ? std::string(kNoPrimaryReply)
@@ -419,10 +424,7 @@ bool PrimaryChannel::Apply(const ControlReader::Message& message) {
 /// cannot be resent alone, so the whole round is repeated.
 void PrimaryChannel::Confirm(TimeMs confirmed_at) {
   if (idle()) return CloseOnProtocolError();
-  // A client that has given up waiting may have repeated its request through another node.
-  constexpr TimeMs kPromptMs = 100;
-  if (connection_.peer_ended &&
-      context_.shard.steady() - connection_.client.usage.last_active_ms > kPromptMs) {
+  if (order_.IsAbandoned()) {
     Answer("-ERR The revocation was delayed, and was not executed\r\n");
   } else {
     confirmed_at_ = confirmed_at;
@@ -471,7 +473,7 @@ void PrimaryChannel::Show(std::string_view piece, bool is_end) {
 
 /// Called when a reply from the primary is complete.
 void PrimaryChannel::EndReply() {
-  waits_since_us_ = 0;
+  waits_since_us_.reset();
   const ForwardedRequests::Request& request = requests_.front();
   if (hidden_ < request.hidden) {
     ++hidden_;
@@ -501,9 +503,11 @@ void PrimaryChannel::Answer(std::string_view reply) {
   const ForwardedRequests::Request& request = requests_.front();
   if (request.part != 0) {
     order_.gathering()->Forget(request.part - 1);
-    order_.gathering()->Append(request.part - 1, reply);
-  } else if (!request.muted && !order_.KeepEarly(request.ticket, reply)) {
-    connection_.output.Writer(context_.iteration.replies().pool()) += reply;
+    order_.gathering()->Substitute(request.part - 1, reply);
+  } else if (!request.muted) {
+    if (reply.starts_with('-')) context_.meter.CountError(reply);
+    if (!order_.KeepEarly(request.ticket, reply))
+      connection_.output.Writer(context_.iteration.replies().pool()) += reply;
   }
   EndRequest();
 }
@@ -577,6 +581,7 @@ void PrimaryChannel::Lose(bool none_executed) {
     return EndClient();
   }
   watches_ = watches_ && !idle();  // a pending WATCH may be resent
+  if (idle() || context_.clock.MonotonicUs() - opened_us_ > kSteadyUs) waits_since_us_.reset();
   if (!idle() && changes_ == context_.primaries.changes(shard_))
     Wait();
   else if (!idle())

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <initializer_list>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -68,8 +69,8 @@ class PrimaryChannel final : public StreamEvents {
   void Flush();
   /// Retries a channel that waits for a primary. Returns false if it must keep waiting.
   [[nodiscard]] bool Reopen();
-  /// How long the requests have waited for a primary.
-  [[nodiscard]] int64_t WaitedUs() const;
+  /// Whether the requests have waited for a primary for as long as they may.
+  [[nodiscard]] bool IsOverdue() const;
   /// Answers all requests with an error, because there is no primary.
   void GiveUp();
   /// Resumes reading if the client has consumed enough output. Returns whether it did.
@@ -149,15 +150,15 @@ class PrimaryChannel final : public StreamEvents {
   uint32_t hidden_ = 0;  // hidden replies received so far for the oldest request
   ClientGreeting told_;  // the client state last sent to the primary
   std::shared_ptr<const AclUser> told_rights_;
-  uint64_t changes_ = 0;     // Primaries::changes() when the stream was opened
-  int64_t opened_us_ = 0;    // when the stream was opened
-  uint64_t moves_ = 0;       // SlotRouter::moves() when requests were rerouted last
-  uint64_t sent_bytes_ = 0;  // all that was passed to the stream
-  int64_t waits_since_us_ = 0;
-  TimeMs confirmed_at_ = 0;         // the time in the last kConfirm
-  bool differs_ = false;            // whether the client state may differ from told_
-  bool watches_ = false;            // whether the primary watches keys for the client
-  bool has_written_ = false;        // whether any request could have written
+  uint64_t changes_ = 0;                   // Primaries::changes() when the stream was opened
+  int64_t opened_us_ = 0;                  // when the stream was opened
+  uint64_t moves_ = 0;                     // SlotRouter::moves() when requests were rerouted last
+  uint64_t sent_bytes_ = 0;                // all that was passed to the stream
+  std::optional<int64_t> waits_since_us_;  // for a primary that answers
+  TimeMs confirmed_at_ = 0;                // the time in the last kConfirm
+  bool differs_ = false;                   // whether the client state may differ from told_
+  bool watches_ = false;                   // whether the primary watches keys for the client
+  bool has_written_ = false;               // whether any request could have written
   bool has_partial_reply_ = false;  // whether the client's output ends in an incomplete reply
   bool is_served_ = false;          // whether the primary may have served the blocking command
   bool late_ = false;               // the primary has changed, but replies may still arrive

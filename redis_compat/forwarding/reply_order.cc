@@ -42,6 +42,12 @@ size_t ReplyOrder::unanswered() const {
   return count;
 }
 
+bool ReplyOrder::IsAbandoned() const {
+  constexpr TimeMs kPromptMs = 100;
+  return connection_.peer_ended &&
+         context_.shard.steady() - connection_.client.usage.last_active_ms > kPromptMs;
+}
+
 bool ReplyOrder::Admit(bool alone) {
   if ((alone || last_is_alone_ || holds_pushes_ || gathering_ != nullptr) && !idle()) {
     ContinueAt(0);
@@ -49,6 +55,22 @@ bool ReplyOrder::Admit(bool alone) {
   }
   last_is_alone_ = alone;
   return true;
+}
+
+void ReplyOrder::RecordRefusal() {
+  constexpr TimeMs kReadAgainMs = 100;  // the time to resume reading a backlog
+  refused_ms_ = context_.shard.steady();
+  if (!connection_.reading()) backlog_until_ms_ = refused_ms_ + kReadAgainMs;
+}
+
+TimeMs ReplyOrder::WaitedBehindMs() const {
+  const TimeMs now = context_.shard.steady();
+  if (refused_ms_ == 0 || now - refused_ms_ >= kPrimaryWaitMs) [[likely]]
+    return 0;
+  const TimeMs received_ms = connection_.client.received_ms;
+  if (received_ms < backlog_until_ms_) return kPrimaryWaitMs;
+  return received_ms <= refused_ms_ && !InjectBug(Bug::kPipelineWaitsInTurn) ? now - received_ms
+                                                                             : 0;
 }
 
 bool ReplyOrder::HoldsPushes(bool has_partial_reply) {
@@ -251,6 +273,8 @@ void ReplyOrder::EndGathering() {
   if (gathering->muted()) return;
   if (closes_if_uncertain_ && ReportsUncertain(*reply))
     return context_.iteration.replies().CloseAfterReply(connection_);
+  if (reply->starts_with('-') && !gathering->WasSentByShard(*reply))
+    context_.meter.CountError(*reply);
   std::string& out = connection_.output.Writer(context_.iteration.replies().pool());
   if (out.empty() && reply->size() > out.capacity())
     out.swap(*reply);

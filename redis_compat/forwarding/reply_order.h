@@ -27,6 +27,9 @@ class ReplyOrder {
   /// Whether all requests are answered.
   [[nodiscard]] bool idle() const;
   [[nodiscard]] size_t unanswered() const;
+  /// Whether the client has left after a wait. It may have repeated its request through another
+  /// node, so a revocation that ran now could end a later login.
+  [[nodiscard]] bool IsAbandoned() const;
   /// Resumes the client once at most `requests` are unanswered.
   void ContinueAt(size_t requests) {
     continue_at_ = requests;
@@ -42,6 +45,13 @@ class ReplyOrder {
   /// Whether the next request may be sent now. If not, the client resumes when all are answered.
   ///   alone  no other request of the client may be in flight together with it
   [[nodiscard]] bool Admit(bool alone);
+
+  // Requests that arrive together wait together for a primary, although they may be sent in turn.
+
+  /// Records that a request has waited in vain.
+  void RecordRefusal();
+  /// How much of its wait the client's next request has spent behind a refused one.
+  [[nodiscard]] TimeMs WaitedBehindMs() const;
 
   // Invalidations.
 
@@ -119,8 +129,10 @@ class ReplyOrder {
   uint32_t first_ticket_ = 1;
   size_t early_bytes_ = 0;
   size_t continue_at_ = 0;
-  MultiQueue read_;         // empty, or the command of KeepRead
-  TimeMs gives_up_ms_ = 0;  // steady time; 0: the client is not in ChannelContext::large_reads
+  MultiQueue read_;              // empty, or the command of KeepRead
+  TimeMs gives_up_ms_ = 0;       // steady time; 0: the client is not in ChannelContext::large_reads
+  TimeMs refused_ms_ = 0;        // the steady time of the last RecordRefusal, or 0
+  TimeMs backlog_until_ms_ = 0;  // input that is read earlier has waited in the socket
   int repeats_ = 0;
   bool closes_if_uncertain_ = false;
   bool continues_if_executed_ = false;

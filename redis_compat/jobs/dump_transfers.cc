@@ -72,8 +72,8 @@ void DumpTransfers::GiveUp(Connection& connection, std::string_view reason) {
   Log(LogLevel::kWarning, "The RDB file for client {} was {}", connection.client.origin.address,
       reason);
   if (mark_.empty()) {
-    iteration_.replies().Push(connection, fmt::format("-ERR The RDB file was {}\r\n", reason));
-    iteration_.replies().CloseAfterReply(connection);
+    iteration_.replies().CloseWithError(connection,
+                                        fmt::format("-ERR The RDB file was {}\r\n", reason));
   } else {
     iteration_.queues().Close(connection);
   }

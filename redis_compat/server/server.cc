@@ -13,6 +13,7 @@
 #include "redis_compat/server/cluster_hooks.h"
 #include "redis_compat/server/graceful_shutdown.h"
 #include "redis_compat/server/replica_script_limit.h"
+#include "redis_compat/server/script_catch_up.h"
 #include "redis_compat/server/server_parts.h"
 #include "redis_compat/server/server_setup.h"
 #include "redis_compat/server/server_startup.h"
@@ -77,6 +78,7 @@ class ServerImpl final : public Server {
   ClusterHooks hooks_{parts_};
   ServerStartup startup_{parts_};
   ReplicaScriptLimit script_limit_{parts_};
+  ScriptCatchUp catch_up_{parts_.dispatcher.services().rpc()};
 
   std::function<void(const Error& error)> failed_;
   uint64_t synced_ = 0;  // the newest record on disk, as of the last iteration
@@ -124,7 +126,8 @@ bool ServerImpl::RunIteration() {
   script_limit_.Reset();
   const bool awaits_lease = parts_.cluster != nullptr && !parts_.cluster->BeginIteration();
   const bool pauses = !parts_.saves.backups()->BeginIteration() || awaits_lease;
-  parts_.iteration.SetPauses(pauses);
+  const bool catches_up = catch_up_.PausesCommands();
+  parts_.iteration.SetPauses(pauses || catches_up);
   if (parts_.forwarding != nullptr) parts_.forwarding->BeginIteration();
   // During a handover, the old primary keeps sending replies briefly after it stops executing
   // commands. Once its lease ends, close the clients that it could not answer.
@@ -138,7 +141,7 @@ bool ServerImpl::RunIteration() {
       parts_.replication->ApplyArrived();
     parts_.role.RecordLag();
   }
-  bool more = parts_.iteration.Run();
+  bool more = parts_.iteration.Run() || catches_up;
   if (pauses) [[unlikely]]
     return false;  // the cluster or the backup requests the next iteration
   if (parts_.forwarding != nullptr && parts_.forwarding->EndIteration()) more = true;
@@ -246,6 +249,7 @@ bool ServerImpl::RunBusyIteration() {
   if (parts_.cluster != nullptr) parts_.cluster->BeginBusyIteration();
   if (parts_.shard.following()) script_limit_.Enforce(stops_after_script_);
   parts_.iteration.RunBusy();
+  if (parts_.cluster != nullptr) catch_up_.OnBusyIteration();
   if (parts_.forwarding != nullptr) static_cast<void>(parts_.forwarding->EndIteration());
   if (!parts_.dispatcher.busy() && std::exchange(stops_after_script_, false)) SaveAndStop();
   return true;

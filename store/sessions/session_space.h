@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -119,6 +120,10 @@ class SessionSpace final : public SessionTable {
   /// a client may have read a later version than it has now. This is local to the process.
   [[nodiscard]] TimeMs possible_loss() const { return possible_loss_; }
   void set_possible_loss(TimeMs time) { possible_loss_ = time; }
+  /// A number that is higher at a primary than it was at any predecessor whose writes were lost:
+  /// the newest epoch or topology version. This is local to the process too.
+  [[nodiscard]] uint64_t generation() const { return generation_; }
+  void RaiseGeneration(uint64_t generation) { generation_ = std::max(generation_, generation); }
 
   // For tests.
 
@@ -165,6 +170,7 @@ class SessionSpace final : public SessionTable {
   bool has_lowered_history_max_ = false;  // so a user may have more records than readers see
   uint64_t repacked_serial_ = 0;
   TimeMs possible_loss_ = 0;
+  uint64_t generation_ = 0;
   std::deque<FlushedSpace> flushed_;
   std::vector<std::string_view> strings_;  // reused buffer for the current op's strings
 };

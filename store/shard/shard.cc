@@ -273,6 +273,7 @@ void Shard::EndFollowing() {
 void Shard::BeginEpoch(uint64_t epoch, WriteBatch batch) {
   CHECK(!following_ && !open_ && epoch > epoch_);
   epoch_ = epoch;
+  keys_.sessions().RaiseGeneration(static_cast<uint32_t>(epoch));  // the high half names the shard
   // Reset the awaited record, which an earlier epoch may have set beyond the end of the log.
   replica_acks_.set_awaited(0);
   if (batch.empty()) return Append(NextHeader(), {});

@@ -106,6 +106,9 @@ class ClusterControl {
   [[nodiscard]] virtual bool serves() const = 0;
   /// For a primary: see Lease::KnowsNewestTopology. Wait for await::Event::kNodeAnswered.
   [[nodiscard]] virtual bool knows_newest_topology() const { return true; }
+  /// Whether scripts must wait, because a slow one would stall a failover. That is so while this
+  /// primary hands over, and until its replicas follow it after it has taken over.
+  [[nodiscard]] virtual bool DelaysScripts() const { return false; }
   /// See SlotMoves::takes_over.
   [[nodiscard]] virtual bool takes_over_slots() const { return false; }
   /// See SlotImports::IsAboutToOwn.

@@ -10,7 +10,6 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/dispatch/services.h"
-#include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/collections/set_value.h"
 
@@ -75,7 +74,7 @@ Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
   OutgoingValues::Source from{ctx.db(), std::string(args[1]),
                               std::string(is_member ? args[3] : "")};
   if (rows.Owns(slot)) return ctx.Suspend(await::Slot{});
-  if (cluster->logins() != nullptr && cluster->logins()->AwaitHandover(ctx.client.id))
+  if (ctx.services.rpc().wind_down.Holds(ctx.client.id))
     return ctx.Suspend(await::RemoteCall{ctx.client.id});
   if (!rows.outgoing().MayBegin(from)) return ctx.RetryAfter(kSendRetryMs);
   ctx.Touch(*source);

@@ -1,6 +1,5 @@
 #include <algorithm>
 
-#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/services.h"
 #include "redis_compat/modules/all_modules.h"
@@ -8,7 +7,6 @@
 #include "redis_compat/modules/rows/row_options.h"
 #include "redis_compat/modules/sessions/session_routing.h"
 #include "redis_compat/routing/footprint.h"
-#include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/rows/friendship.h"
 #include "store/rows/row_scan.h"
@@ -86,9 +84,7 @@ Result<void> FriendScan(CommandContext& ctx, Args args, Reply& reply) {
 /// Whether this primary is about to hand over its role. It then only finishes replies that wait for
 /// other shards, and leaves new commands to the next primary.
 bool WindsDown(const CommandContext& ctx) {
-  CrossShardLogins* const logins =
-      ctx.server.cluster == nullptr ? nullptr : ctx.server.cluster->logins();
-  return logins != nullptr && logins->AwaitHandover(ctx.client.id);
+  return ctx.services.rpc().wind_down.Holds(ctx.client.id);
 }
 
 Result<FriendPair> PairOf(Args args) {

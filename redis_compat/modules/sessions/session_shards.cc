@@ -42,7 +42,7 @@ Result<void> AwaitReplicas(CommandContext& ctx, const CrossShardLogins& logins, 
   const TimeMs limit_ms = policy->ack_timeout_ms == 0
                               ? kWaitMaxMs
                               : std::min<TimeMs>(policy->ack_timeout_ms, kWaitMaxMs);
-  if (waited_ms >= limit_ms || logins.winds_down())
+  if (waited_ms >= limit_ms || ctx.services.rpc().wind_down.is_on())
     return Fail(Code::kVerbatim,
                 "NOREPLICAS The session has a new token, which repeating the ROTATE returns, but "
                 "one of its two shards had fewer than {} replicas in sync for {} ms",
@@ -348,7 +348,7 @@ Result<std::optional<IssuedSession>> OtherShards::LogInRemotely(const PresentedT
     if (found.entry == nullptr) return std::nullopt;
     // Rotation does not move a user's session that is stored outside the user's slot.
     if (IsLive(found) && !found.view.anonymous() && !request.to) return std::nullopt;
-    if (logins()->AwaitHandover(ctx_.client.id))
+    if (ctx_.services.rpc().wind_down.Holds(ctx_.client.id))
       return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
     // The other shard would have to log its refusal, in the space that logouts need.
     const TopologyShard* const owner = cluster_->topology()->OwnerOf(SlotOf(place));
@@ -386,7 +386,7 @@ Result<size_t> OtherShards::EndSuccessors(StringSpan tokens) {
         local.push_back(key);
     }
     if (successors.empty()) return 0;
-    if (!ctx_.client.multi.in_exec && logins()->AwaitHandover(ctx_.client.id))
+    if (!ctx_.client.multi.in_exec && ctx_.services.rpc().wind_down.Holds(ctx_.client.id))
       return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
     // The job also ends the local tokens' sessions, because their slot may move while the command
     // waits.

@@ -119,12 +119,10 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
   if (shard == nullptr || shard->epoch != led_epoch_) return false;
   const uint64_t newest = host_->newest().sequence;
   replicas_->Wrote(newest);
-  if (host_->IsBusy()) {  // a slow command blocks replication until it ends
-    replicas_->ResetLagTimer();
-    return false;
-  }
+  const bool is_busy = host_->IsBusy();
+  if (is_busy) replicas_->ResetLagTimer();  // a slow script blocks replication until it ends
   if (handover_ == Handover::kProposed) return false;
-  if (handover_ == Handover::kWaits) return Leave(next, *shard);
+  if (handover_ == Handover::kWaits) return !is_busy && Leave(next, *shard);
   const auto since_contact_ms = [this](NodeId id) { return AbsentMs(id); };
   const std::vector<NodeId> released = ReleasedReplicas(next, *shard, since_contact_ms);
   const bool is_asked = shard->wanted != kNoNode && shard->wanted != node();
@@ -136,7 +134,11 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
     return true;
   }
   const int64_t now_us = env_.clock.BootUs();
-  if (may_leave == true && now_us >= handover_until_us_ && events_.wind_down()) {
+  // Winding down begins during a script, so that no other script follows it.
+  const bool has_wound_down =
+      may_leave == true && now_us >= handover_until_us_ && events_.wind_down();
+  if (is_busy) return false;
+  if (has_wound_down) {
     Log(LogLevel::kNotice, "Commands are paused until a replica has caught up and can take over");
     handover_ = Handover::kWaits;
     handover_until_us_ = now_us + kHandOverMs * 1000;

@@ -224,7 +224,8 @@ bool ClusterMember::ReachesPrimary(ShardId id) const {
 /// Looks for a detour to each primary that cannot be reached directly.
 void ClusterMember::FindDetours(const Topology& newest) {
   std::erase_if(detours_, [&newest](const auto& each) { return !newest.FindShard(each.first); });
-  constexpr TimeMs kCutOffMs = 2500;
+  // Shorter than the 2 s after which the node is not ready, and clients expect CLUSTERDOWN.
+  constexpr TimeMs kCutOffMs = 1800;
   const auto has_contact = [this](NodeId id) {
     return id == node() || liveness_.SinceContactMs(id).value_or(INT64_MAX) < kCutOffMs;
   };

@@ -15,9 +15,6 @@ namespace {
 
 constexpr size_t kSessionBytesMax = 2'000'000;  // a session and its header must fit in one message
 constexpr int64_t kRememberedUs = 60'000'000;
-// How long a planned failover waits for running logins.
-constexpr int64_t kWindDownUs = 1'000'000;
-constexpr int64_t kAbandonedUs = 300'000;  // a handover that stops polling counts as cancelled
 
 Result<IssuedSession> TryAgain(std::string_view why) {
   return Fail(Code::kVerbatim, "TRYAGAIN {}", why);
@@ -52,31 +49,11 @@ void CrossShardLogins::Stop() {
   DCHECK(jobs_.empty());
   cursor_.reset();
   unsearched_.reset();
-  winding_.reset();
 }
 
-bool CrossShardLogins::AwaitHandover(uint64_t client) {
-  if (winding_) winding_->waiters.insert(client);
-  return winds_down();
-}
-
-bool CrossShardLogins::WindDown(bool others_are_done) {
-  if (rpc_.epoch == 0 || InjectBug(Bug::kLosesLoginAtHandOver)) return true;
-  const int64_t now_us = rpc_.NowUs();
-  if (!winding_) winding_ = {.since_us = now_us};
-  winding_->asked_us = now_us;
-  return (winding_->is_done && others_are_done) || now_us - winding_->since_us > kWindDownUs;
-}
-
-void CrossShardLogins::StepWinding() {
-  if (rpc_.NowUs() - winding_->asked_us > kAbandonedUs) {  // the handover was cancelled
-    rpc_.woken.merge(winding_->waiters);
-    return winding_.reset();
-  }
-  // Wait one more iteration after the last job finishes, so that its client can fetch the outcome.
-  const bool is_done = std::ranges::all_of(
-      jobs_, [](const auto& each) { return each.second.stage == Stage::kRefuses; });
-  if (is_done && !std::exchange(winding_->is_done, true)) events_.wound_down();
+bool CrossShardLogins::HasAllOutcomes() const {
+  return std::ranges::all_of(jobs_,
+                             [](const auto& each) { return each.second.stage == Stage::kRefuses; });
 }
 
 Result<void> CrossShardLogins::CheckSize(const SessionKey& key, size_t more_bytes) const {
@@ -92,14 +69,14 @@ Result<void> CrossShardLogins::CheckSize(const SessionKey& key, size_t more_byte
 }
 
 CrossShardLogins::Job& CrossShardLogins::AddJob(Stage stage, Request request) {
-  if (winding_ && stage == Stage::kAsks) winding_->is_done = false;
+  if (stage == Stage::kAsks) rpc_.wind_down.OnLoginBegan();
   ++last_;
   return jobs_[last_] = {last_, stage, std::move(request), rpc_.DeadlineUs()};
 }
 
 uint64_t CrossShardLogins::Start(Request request) {
   // No login may start during a handover, because the next primary could not compute its token.
-  DCHECK(!winds_down());
+  DCHECK(!rpc_.wind_down.is_on());
   Job& job = AddJob(Stage::kNew, std::move(request));
   job.owner = rpc_.sessions().Find(KeyOfToken(job.request.token), shard_.now()).view.user;
   return job.number;
@@ -264,7 +241,6 @@ bool CrossShardLogins::IsUnderWay(const SlotSet& slots) const {
 }
 
 bool CrossShardLogins::Step() {
-  if (winding_) StepWinding();
   if (cursor_) Search();
   ReportReuses();
   for (auto& [number, job] : jobs_)

@@ -48,8 +48,6 @@ class CrossShardLogins {
     Actor actor{};
   };
   struct Events {
-    /// Called when WindDown would return true.
-    std::function<void()> wound_down;
     /// Whether this shard may store a scattered session. See ScatteredNamespaces::Admit.
     std::function<bool(const std::string& setting)> admit;
   };
@@ -66,15 +64,8 @@ class CrossShardLogins {
   /// Called when this node stops being the primary.
   void Stop();
 
-  /// Pauses new logins before a planned failover, because no other node can compute a running job's
-  /// token. Must be called repeatedly, or the pause expires.
-  ///   others_are_done  whether no other command waits for another shard
-  ///   returns          whether all clients have their outcomes, or the wait has timed out
-  [[nodiscard]] bool WindDown(bool others_are_done);
-  /// Whether new jobs are paused by WindDown.
-  [[nodiscard]] bool winds_down() const { return winding_.has_value(); }
-  /// Returns `winds_down()`. If true, the client is woken when the pause ends.
-  [[nodiscard]] bool AwaitHandover(uint64_t client);
+  /// Whether a planned failover may proceed. No other node can compute a running job's token.
+  [[nodiscard]] bool HasAllOutcomes() const;
 
   /// Whether this shard may store a scattered session of `ns`. See ScatteredNamespaces::Admit.
   [[nodiscard]] bool Admit(std::string_view ns, std::string_view prefix = kScatteredSetting) const {
@@ -178,7 +169,6 @@ class CrossShardLogins {
   [[nodiscard]] static std::string NameOf(std::string_view token, std::string_view user);
   [[nodiscard]] bool AwaitOldestParked(uint64_t client, FunctionRef<bool(const Job&)> matches);
   void PutAway();
-  void StepWinding();
   using OnAnswer = std::function<void(const LoginAnswer& answer)>;
   Job& AddJob(Stage stage, Request request);
   void Call(Job& job, LoginMessage message, OnAnswer on_answer);
@@ -206,13 +196,6 @@ class CrossShardLogins {
   std::map<uint64_t, Ended> ended_;
   std::unordered_map<std::string, uint64_t> succeeded_;  // job numbers, by NameOf
   uint64_t last_ = 0;
-  struct Winding {
-    int64_t since_us = 0;
-    int64_t asked_us = 0;  // the last call of WindDown
-    bool is_done = false;
-    std::set<uint64_t> waiters{};  // the ids of waiting clients
-  };
-  std::optional<Winding> winding_;
   TimeMs began_ = 0;
   SlotSet unsearched_;
   std::optional<uint64_t> cursor_;  // the scan position within unsearched_

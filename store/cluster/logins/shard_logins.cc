@@ -13,8 +13,7 @@ ShardLogins::ShardLogins(ShardRpc& rpc, Random& random, ClusterMember& member,
       moves_(moves),
       scattered_(rpc.clock, rpc.shard),
       cross_shard_(rpc, random,
-                   {.wound_down = [this] { member_.Consider(); },
-                    .admit = [this](const std::string& setting) { return Admit(setting); }}) {}
+                   {.admit = [this](const std::string& setting) { return Admit(setting); }}) {}
 
 void ShardLogins::OnTopologyChanged() {
   const Topology* const newest = member_.topology();
@@ -51,6 +50,7 @@ void ShardLogins::Stop() {
   scattered_.Stop();
   bindings_.Stop();
   cross_shard_.Stop();
+  rpc_.wind_down.End();
   searched_.reset();
   checks_.Stop();
   answers_.Stop();
@@ -58,6 +58,9 @@ void ShardLogins::Stop() {
 }
 
 bool ShardLogins::Step() {
+  if (rpc_.wind_down.is_on() &&
+      rpc_.wind_down.Step(rpc_.NowUs(), cross_shard_.HasAllOutcomes(), rpc_.woken))
+    member_.Consider();
   if (rpc_.epoch == 0) return false;
   if (bindings_.Step()) member_.Consider();
   checks_.Step();

@@ -5,6 +5,7 @@
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/session_transits.h"
+#include "store/operations/sessions/session.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/rows/user_block.h"
 
@@ -165,9 +166,13 @@ void UserChecks::AskToResolve(Job& job, const SessionKey& token) {
 
 /// Handles another shard's answer about a rotated token, following the session into further shards.
 CallStatus UserChecks::OnResolved(Job& job, const UserAnswer& answer) {
-  if (answer.successor) job.resolved = answer.successor;
-  if (answer.successor && !rpc_.Owns(answer.successor->slot()) && ++job.count < RotatedToken::kMax)
-    AskToResolve(job, *answer.successor);
+  std::optional<SessionKey> next = answer.successor;
+  // The session may have come back to this shard, and left it again.
+  if (next && rpc_.Owns(next->slot()) && !InjectBug(Bug::kExceptStopsAtHome))
+    next = SuccessorSession(rpc_.sessions(), *next, rpc_.shard.now()).value_or(*next);
+  if (next) job.resolved = next;
+  if (next && !rpc_.Owns(next->slot()) && ++job.count < RotatedToken::kMax)
+    AskToResolve(job, *next);
   else
     Settle(job, {});
   return CallStatus::kDone;

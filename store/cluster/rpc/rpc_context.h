@@ -7,6 +7,7 @@
 
 #include "store/base/inject_bug.h"
 #include "store/base/slot_set.h"
+#include "store/cluster/rpc/wind_down.h"
 #include "store/cluster/topology/node_message.h"
 #include "store/env/clock.h"
 #include "store/shard/shard.h"
@@ -39,6 +40,7 @@ struct RpcContext {
   bool is_log_closed = false;
   /// The ids of the clients whose suspended commands can resume.
   std::set<uint64_t> woken{};
+  WindDown wind_down{};
   /// Publishes the keyspace event for a value that has moved to or from this shard.
   std::function<void(std::string_view event, uint32_t db, std::string_view key)> notify =
       [](std::string_view, uint32_t, std::string_view) {};

@@ -58,6 +58,7 @@ void SlotMoves::OnOtherPrimaryChanged() {
 void SlotMoves::OnTopologyChanged() {
   const Topology* const newest = member_.topology();
   if (newest == nullptr) return;
+  shard_.keys().sessions().RaiseGeneration(newest->version);
   needs_replicas_ = ShardRules::Of(*newest).replicas > 0;
   const TopologyShard* const shard = newest->FindShard(member_.shard());
   has_transfer_ = shard != nullptr && shard->transfer.to != kNoShard;

@@ -30,13 +30,18 @@ void RecordUpdate(const SessionMergeOp& op, SessionDevice& device) {
 uint32_t SkipLostVersions(const SessionSpace& space, const SessionView& session, TimeMs now,
                           SessionDevice& device) {
   constexpr uint32_t kLostWritesMax = 1 << 20;
+  // The lost writes may include an earlier skip, so each generation skips further.
+  constexpr uint64_t kSkipPerGeneration = 1 << 12;
+  constexpr uint64_t kGenerationMax = 1 << 17;
   constexpr uint32_t kVersionMax = 1
                                    << 30;  // Clients may keep a version in a signed 32-bit integer.
   if (session.created + device.skipped_at > space.possible_loss() ||
       session.version >= kVersionMax || InjectBug(Bug::kUpdateReusesVersion))
     return 0;
   device.skipped_at = std::max<TimeMs>(now - session.created, 0);
-  return kLostWritesMax;
+  if (InjectBug(Bug::kUpdateSkipsAlike)) return kLostWritesMax;
+  return kLostWritesMax +
+         static_cast<uint32_t>(std::min(space.generation(), kGenerationMax) * kSkipPerGeneration);
 }
 
 std::vector<std::string> UpdatedFields(const SessionSpace& space, const SessionView& session,

@@ -327,12 +327,34 @@ NamedSession FindNamedSession(const SessionSpace& space, std::string_view ns, st
   return named;
 }
 
+namespace {
+
+/// Removes the copies that a slot migration has left of a user's sessions, as its sweep is about
+/// to. Revoking a copy would end its old ids in this shard, which must still lead to a spared
+/// session.
+void VacateDeparted(const SessionSpace& space, const Namespace& ns, std::string_view user,
+                    TimeMs now, WriteBatch& batch) {
+  space.users().ForEachFew(ns, user, [&](const Entry& entry, const SessionView& session) {
+    SessionPlaceOp op;
+    op.key = SessionKey::FromBytes(session.key);
+    if (space.Owns(op.key.slot()) || space.EndOf(entry, session, now)) return;
+    for (size_t i = 0; i < session.rotated_count(); ++i) {
+      if (!space.Owns(session.rotated_key(i).slot())) continue;
+      op.until = space.OrphanDeadline(session, now);
+      return Add(batch, op);
+    }
+  });
+}
+
+}  // namespace
+
 size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_view user,
                   const NamedSession& except, TimeMs now, WriteBatch& batch, std::string_view by,
                   bool memory_is_full) {
   const Namespace* const found = space.FindNamespace(ns);
   size_t ended = found == nullptr ? 0 : space.users().Count(*found, user, now);
   if (except.live && space.Owns(except.live->slot())) --ended;
+  if (found != nullptr && !space.OwnsAll()) VacateDeparted(space, *found, user, now, batch);
   const SessionPolicy& policy = space.PolicyOf(found);
   SessionMarkUserOp op;
   op.ns = ns;

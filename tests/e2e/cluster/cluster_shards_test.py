@@ -356,6 +356,9 @@ class ShardsTest(ShardsCase):
             nodes[0].call("DBSIZE")
         self.assertEqual(self.answer(nodes[0], kept), kept.encode())
         self.assertRegex(self.answer(nodes[0], gone), "^CLUSTERDOWN")
+        errors = nodes[0].call("INFO", "errorstats").split()
+        self.assertLessEqual({b"errorstat_CLUSTERDOWN:count=1", b"errorstat_PARTIAL:count=1"},
+                             set(errors))
         name = next(each["id"] for each in status["nodes"] if each["port"] == lost[0].port)
         with self.assertRaisesRegex(ReplyError, "cluster abandon"):
             nodes[0].call("CLUSTER", "FORGET", name)

@@ -31,6 +31,7 @@ enum class Scenario : uint8_t {
   kSuccessor,
   kLongerTimeout,
   kScriptAtReplica,
+  kScriptsAtHandOver,
   kCount,
 };
 
@@ -55,6 +56,7 @@ class BusyNodes {
     if (scenario_ == Scenario::kSuccessor) return StallSuccessor();
     if (scenario_ == Scenario::kLongerTimeout) return WaitLonger();
     if (scenario_ == Scenario::kScriptAtReplica) return RunScriptsAtReplica();
+    if (scenario_ == Scenario::kScriptsAtHandOver) return HandOverDuringScripts();
     LosePrimary();
   }
 
@@ -210,11 +212,55 @@ class BusyNodes {
       world_.Problem("the script does not run at the replica");
   }
 
-  void RunScriptsAtReplica() {
+  [[nodiscard]] Host& AnyReplica() const {
     const Topology& topology = world_.topology();
-    Host& replica = **std::ranges::find_if(others_, [&](const Host* host) {
+    return **std::ranges::find_if(others_, [&](const Host* host) {
       return topology.ShardWith(host->id) == topology.ShardWith(primary_->id);
     });
+  }
+
+  void RunSlowScripts(const Host& host) {
+    RespClient client(world_);
+    client.patience_ms = 15'000;
+    client.GoTo(host);
+    while (world_.is_open()) {
+      const RespValue reply = client.AskAll({{"INCR", "k"}}, Form::kSlowScript).front();
+      if (!reply.ok()) world_.Problem("a script at host {} gets '{}'", host.number, reply.text);
+    }
+  }
+
+  /// The login of an anonymous session may move it to another shard.
+  void LogVisitorsIn(const Host& host) {
+    RespClient client(world_);
+    client.patience_ms = 15'000;
+    client.GoTo(host);
+    for (; world_.is_open(); world_.SleepUpTo(10)) {
+      RespValue reply = client.Ask({"SESSION.ANON", "safe"});
+      const std::string user = std::to_string(world_.random().Below(1'000'000));
+      if (reply.ok()) reply = client.Ask({"SESSION.ROTATE", reply.At(1).text, "USER", user});
+      if (!reply.ok()) world_.Problem("a login at host {} gets '{}'", host.number, reply.text);
+    }
+  }
+
+  void HandOverDuringScripts() {
+    Host& replica = AnyReplica();
+    primary_->tick_us = replica.tick_us = 100;  // scripts take about a second
+    for (const Host* const host : {primary_, primary_, &replica, world_.Any(others_)}) {
+      world_.Spawn([this, host] { RunSlowScripts(*host); });
+      for (int i = 0; i < 3; ++i) world_.Spawn([this, host] { LogVisitorsIn(*host); });
+    }
+    world_.Sleep(500);
+    world_.SleepUpTo(500);
+    RespClient client(world_);
+    client.GoTo(replica);
+    const RespValue reply = client.Ask({"CLUSTER", "FAILOVER"});
+    if (!reply.ok()) world_.Problem("a planned failover during scripts gets '{}'", reply.text);
+    world_.Sleep(5000);
+    world_.closes = true;
+  }
+
+  void RunScriptsAtReplica() {
+    Host& replica = AnyReplica();
     world_.Spawn([&] {
       RespClient client(world_);
       client.GoTo(replica);

@@ -65,6 +65,14 @@ class Episode {
   void Expect(bool holds, fmt::format_string<Args...> otherwise, Args&&... args) {
     if (!holds) world.Problem("{}: {}", user, fmt::format(otherwise, std::forward<Args>(args)...));
   }
+  /// Like Expect, for a promise that a fault may break. Most runs must not need the excuse.
+  template <typename... Args>
+  void ExpectUnless(bool is_excused, bool holds, fmt::format_string<Args...> otherwise,
+                    Args&&... args) {
+    const fmt::string_view check = otherwise;
+    Expect(world.Passes({check.data(), check.size()}, holds, is_excused), otherwise,
+           std::forward<Args>(args)...);
+  }
 
   World& world;
   RespClient& client;
@@ -113,6 +121,8 @@ void RepeatRevocationElsewhere(Episode& episode);
 void RevokeFinally(Episode& episode);
 /// EXCEPT spares its session or is refused, also after a slot move has separated it from its id.
 void SpareDevice(Episode& episode);
+/// EXCEPT with an old id spares a session that has since gone from shard to shard.
+void SpareTraveller(Episode& episode);
 /// Logouts and deletes work at maxmemory.
 void DeleteWhenFull(Episode& episode);
 
@@ -141,6 +151,8 @@ void UpdateAllSessions(Episode& episode);
 /// SEEN leaves out exactly the updated fields, even one that the session lacked, after a failover
 /// that has lost the version that was seen, and after a restart of the session.
 void SaveAfterUpdate(Episode& episode);
+/// SEEN protects an update from a request that has seen an earlier one, which a failover has lost.
+void SaveAfterLostUpdate(Episode& episode);
 /// A power failure undoes no update, although the policy does not ask for fsync.
 void UpdateFinally(Episode& episode);
 /// Of two updates with the same IFVER, exactly one succeeds, and SESSION.READ shows it.

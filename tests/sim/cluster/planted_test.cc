@@ -106,6 +106,7 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kBusyForever, "BusyForever"),
                     std::pair(Bug::kCountsOwnStall, "CountsOwnStall"),
                     std::pair(Bug::kScriptStarvesListeners, "ScriptStarvesListeners"),
+                    std::pair(Bug::kScriptsDelayHandOver, "ScriptsDelayHandOver"),
                     std::pair(Bug::kScriptBlocksFailover, "ScriptBlocksFailover"),
                     std::pair(Bug::kResendsFatalRequest, "ResendsFatalRequest")),
     kName);
@@ -212,13 +213,14 @@ INSTANTIATE_TEST_SUITE_P(Presets, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kPresetHidesSecret, "PresetHidesSecret"),
                                          std::pair(Bug::kPresetHidesUpdate, "PresetHidesUpdate")),
                          kName);
-INSTANTIATE_TEST_SUITE_P(TimeLimits, WorkloadPlantedTest,
-                         testing::Values(std::pair(Bug::kScriptLosesLease, "ScriptLosesLease"),
-                                         std::pair(Bug::kWaitsWhenCutOff, "WaitsWhenCutOff"),
-                                         std::pair(Bug::kServesKeysByRole, "ServesKeysByRole"),
-                                         std::pair(Bug::kTrustsOldHeartbeats,
-                                                   "TrustsOldHeartbeats")),
-                         kName);
+INSTANTIATE_TEST_SUITE_P(
+    TimeLimits, WorkloadPlantedTest,
+    testing::Values(std::pair(Bug::kScriptLosesLease, "ScriptLosesLease"),
+                    std::pair(Bug::kWaitsWhenCutOff, "WaitsWhenCutOff"),
+                    std::pair(Bug::kPipelineWaitsInTurn, "PipelineWaitsInTurn"),
+                    std::pair(Bug::kServesKeysByRole, "ServesKeysByRole"),
+                    std::pair(Bug::kTrustsOldHeartbeats, "TrustsOldHeartbeats")),
+    kName);
 INSTANTIATE_TEST_SUITE_P(
     Seen, WorkloadPlantedTest,
     testing::Values(std::pair(Bug::kUpdateReusesVersion, "UpdateReusesVersion"),
@@ -296,7 +298,12 @@ INSTANTIATE_TEST_SUITE_P(Detours, WorkloadPlantedTest,
                                                    "ServesAbandonedLink")),
                          kName);
 INSTANTIATE_TEST_SUITE_P(LateRevocations, WorkloadPlantedTest,
-                         testing::Values(std::pair(Bug::kRunsLateRevocation, "RunsLateRevocation")),
+                         testing::Values(std::pair(Bug::kRunsLateRevocation, "RunsLateRevocation"),
+                                         std::pair(Bug::kRepeatsAbandonedCommand,
+                                                   "RepeatsAbandonedCommand")),
+                         kName);
+INSTANTIATE_TEST_SUITE_P(LostUpdates, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kUpdateSkipsAlike, "UpdateSkipsAlike")),
                          kName);
 INSTANTIATE_TEST_SUITE_P(Refusals, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kEvictsForRefusedLogin,
@@ -312,7 +319,8 @@ INSTANTIATE_TEST_SUITE_P(FinalRevocations, WorkloadPlantedTest,
 INSTANTIATE_TEST_SUITE_P(Pages, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kScansByToken, "ScansByToken")), kName);
 INSTANTIATE_TEST_SUITE_P(Except, WorkloadPlantedTest,
-                         testing::Values(std::pair(Bug::kEndsSparedDevice, "EndsSparedDevice")),
+                         testing::Values(std::pair(Bug::kEndsSparedDevice, "EndsSparedDevice"),
+                                         std::pair(Bug::kExceptStopsAtHome, "ExceptStopsAtHome")),
                          kName);
 INSTANTIATE_TEST_SUITE_P(SlowReaders, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kIgnoresClientBudget,

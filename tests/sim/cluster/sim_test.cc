@@ -82,6 +82,19 @@ ClusterSimulation RunSeed(uint64_t seed, std::string_view workload = {}, size_t 
   return run;
 }
 
+/// A check that most runs pass only by its excuse tests little.
+///   counts  the sums over all runs
+void ExpectFewExcuses(const std::map<std::string, uint64_t>& counts) {
+  constexpr uint64_t kRunsMin = 4;  // Fewer runs tell nothing about most.
+  for (const auto& [what, excused] : counts) {
+    if (!what.starts_with(kExcused)) continue;
+    const std::string check = what.substr(kExcused.size());
+    const uint64_t runs = counts.at(std::string(kChecked) + check);
+    fmt::print("excused in {} of {} runs: {}\n", excused, runs, check);
+    EXPECT_TRUE(2 * excused <= runs || runs < kRunsMin) << "most runs excuse: " << check;
+  }
+}
+
 /// Runs every second seed below `end`, and writes a line "count what" for all that they met.
 bool RunHalf(uint64_t first, uint64_t end, std::FILE* out) {
   bool all_pass = true;
@@ -117,8 +130,11 @@ TEST(ClusterSimTest, WhatClientsWereToldHoldsWhateverHappens) {
     std::fclose(half);
   }
   for (const char* const what : kExpected) EXPECT_TRUE(counts[what] > 0 || HasFewSeeds()) << what;
+  ExpectFewExcuses(counts);
   std::string text;
-  for (const auto& [what, count] : counts) text += fmt::format(", {} {}", what, count);
+  for (const auto& [what, count] : counts)
+    if (!what.starts_with(kChecked) && !what.starts_with(kExcused))
+      text += fmt::format(", {} {}", what, count);
   fmt::print("{} seeds:{}\n", seeds, text.substr(1));
 }
 
@@ -140,9 +156,14 @@ TEST_P(ClusterWorkloadTest, Holds) {
   const std::optional<uint64_t> one = OneSeed();
   const uint64_t seeds = SeedCount(GetParam() == std::string("Rows") ? 20 : 6);
   int failures = 0;
-  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : seeds); ++seed)
-    if (!RunSeed(seed, GetParam()).problem.empty()) ++failures;
+  std::map<std::string, uint64_t> counts;
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : seeds); ++seed) {
+    const ClusterSimulation run = RunSeed(seed, GetParam());
+    if (!run.problem.empty()) ++failures;
+    for (const auto& [what, count] : run.counts) counts[what] += count;
+  }
   EXPECT_EQ(failures, 0);
+  ExpectFewExcuses(counts);
 }
 
 const auto kWorkloadName = [](const auto& param_info) { return std::string(param_info.param); };
@@ -155,7 +176,7 @@ INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
                                          "FinalEvictions", "FinalRevocations", "LateRevocations",
                                          "Updates", "FinalUpdates", "Remembered", "TimedOut",
                                          "Unread", "Admission", "QueuedLogins", "Phones", "Seen",
-                                         "Presets", "TimeLimits", "Databases"),
+                                         "Presets", "TimeLimits", "Databases", "LostUpdates"),
                          kWorkloadName);
 
 INSTANTIATE_TEST_SUITE_P(Tracking, ClusterWorkloadTest, testing::Values("Caches"), kWorkloadName);

@@ -51,10 +51,11 @@ const std::vector<Workload>& Workloads() {
       {"Atomic", {SendAtomically}},
       {"Pages", {PageThroughSessions, ScanWhileRotating}},
       {"Refusals", {RefuseLogin}},
-      {"Except", {SpareDevice}},
+      {"Except", {SpareDevice, SpareTraveller}},
       {"FinalEvictions", {EvictFinally}},
       {"FinalRevocations", {RevokeFinally}},
       {"LateRevocations", {RepeatRevocationElsewhere}},
+      {"LostUpdates", {SaveAfterLostUpdate}},
       {"Blocks", {RaceBlock, RaceBlock, RaceBlock, LiftBlock}},
       {"Streams", {AwaitStreamEntry}},
       {"Groups", {WorkInGroup}},
@@ -133,9 +134,10 @@ void SpawnMixedEpisodes(World& world, bool may_set_events) {
   std::erase(stories, AwaitStreamEntry);  // a slow link could delay the start of its wait
   std::erase(stories, NameEvicted);       // it checks nothing under faults
   // These cut links, move slots or take long.
-  for (const char* const name : {"Detours", "LateRevocations", "Except", "FinalRevocations",
-                                 "ReplicaReads", "Sockets", "Devices", "FinalUpdates", "Presets",
-                                 "Unread", "Admission", "QueuedLogins", "Groups", "Phones"})
+  for (const char* const name :
+       {"Detours", "LateRevocations", "Except", "FinalRevocations", "ReplicaReads", "Sockets",
+        "Devices", "FinalUpdates", "Presets", "Unread", "Admission", "QueuedLogins", "Groups",
+        "Phones", "LostUpdates"})
     for (const Story story : WorkloadNamed(name).stories) std::erase(stories, story);
   if (!may_set_events) std::erase(stories, Subscribe);
   // A run has some kinds of commands, so that each of them is met often.
@@ -255,7 +257,7 @@ void Direct(World& world, uint64_t seed, const ClusterOptions& options) {
   world.Spawn([&world] { TidyNodes(world); });
   const auto does_harm = std::make_shared<bool>(true);
   world.Spawn([&world, does_harm, is_timed, only = options.fault] {
-    if (!is_timed) DoHarm(world, only);
+    if (!is_timed && only != ClusterOptions::kOwnFaults) DoHarm(world, only);
     *does_harm = false;
   });
   int64_t storm_ms = reads_stale_keys ? 8000 : 5500;
@@ -303,6 +305,7 @@ ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
     options.fault = "doom";
   if (options.workload == "LateRevocations" || options.workload == "TimeLimits")
     options.fault = "cut";
+  if (options.workload == "LostUpdates") options.fault = ClusterOptions::kOwnFaults;
   if (options.workload == "Seen" && seed % 2 == 0) options.fault = "doom";
   if (is_final) options.fault = seed % 3 == 2 ? "doom" : "outage";
   if (options.workload == "Detours") options.fault = seed % 2 == 0 ? "pause" : "cut";

@@ -13,6 +13,11 @@ class World;
 /// Starts `nodes` hosts, creates their cluster, and writes the fixtures.
 void Bootstrap(World& world, size_t nodes);
 
+// Prefixes in ClusterSimulation::counts, for a check that has an excuse. The count is 1 if the run
+// has made that check, or has passed it only by the excuse.
+inline constexpr std::string_view kChecked = "checked: ";
+inline constexpr std::string_view kExcused = "excused: ";
+
 /// The result of one seed.
 struct ClusterSimulation {
   std::string problem;                     // a broken promise; empty: none
@@ -22,6 +27,7 @@ struct ClusterSimulation {
 
 struct ClusterOptions {
   static constexpr std::string_view kNoFault = "none";
+  static constexpr std::string_view kOwnFaults = "own";  // only those that the clients cause
 
   bool trace = false;
   /// The only kind of fault, by its name in nemesis.cc, or kNoFault. Empty: the seed decides.

@@ -123,6 +123,12 @@ ClusterSimulation World::Run(std::function<void()> script) {
   return {problem_, counts_, network_.hash()};
 }
 
+bool World::Passes(std::string_view check, bool holds, bool is_excused) {
+  counts_[fmt::format("{}{}", kChecked, check)] = 1;
+  if (!holds && is_excused) counts_[fmt::format("{}{}", kExcused, check)] = 1;
+  return holds || is_excused;
+}
+
 void World::RunActors() {
   for (auto each = actors_.begin(); each != actors_.end();) {
     actor_ = &*each;

@@ -64,6 +64,8 @@ class World : public SimRun {
   /// Sleeps until `holds`, and returns whether that was within `span_ms`.
   bool Await(int64_t span_ms, const std::function<bool()>& holds);
   void Count(const std::string& what, uint64_t times = 1) { counts_[what] += times; }
+  /// Returns whether a check passes, and counts the run as excused if it needs the excuse for that.
+  [[nodiscard]] bool Passes(std::string_view check, bool holds, bool is_excused);
   [[nodiscard]] uint64_t count(const std::string& what) { return counts_[what]; }
   template <typename Items>
   [[nodiscard]] auto& Any(Items& items) {

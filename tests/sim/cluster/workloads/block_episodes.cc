@@ -78,7 +78,8 @@ void RaceBlock(Episode& episode) {
     const Words blocked = {"SESSION.BLOCKED", episode.ns, "USER", episode.user};
     episode.Expect(!episode.client.Insist(blocked).is_null(), "BLOCKED misses a block");
     const size_t lines = AuditedEvents(episode, "block").size();
-    episode.Expect(lines == 1 || !episode.HasExactCounts(), "a block is audited {} times", lines);
+    episode.ExpectUnless(!episode.HasExactCounts(), lines == 1, "a block is audited {} times",
+                         lines);
     for (const std::string& line : AuditedEvents(episode, "login"))
       episode.Expect(line.find(R"("account":"")") == std::string::npos, "no account in {}", line);
   };

@@ -13,7 +13,7 @@ constexpr int64_t kLeaseMs = 330;
 constexpr int64_t kFailoverMs = 1000;
 constexpr int64_t kSynchronousPauseMs = 1200;
 constexpr int64_t kReadLeasePauseMs = 200;
-constexpr int64_t kClusterDownMs = 3000 + 5000;  // to notice the silent link, and to wait
+constexpr int64_t kClusterDownMs = 2300 + 5000;  // to notice the silent link, and to wait
 constexpr int64_t kStaleMs = 3000;
 
 /// A limit that a node measures, in true time. Its clock may be 8 % slow, and messages take time.
@@ -155,9 +155,14 @@ void CheckTimeLimits(World& world) {
       client.GoTo(lost);
       client.patience_ms = 2 * kClusterDownMs;
       world.Sleep(WithMargin(kLeaseMs) + 150);
-      const RespValue reply =
-          AskWithin(world, client, {"SET", "key", "value"}, world.now_ms(), kClusterDownMs);
-      if (reply.ok()) world.Problem("a node that is cut off accepts a write");
+      // A PING waits for the replies before it, and so separates the writes.
+      const int64_t sent_ms = world.now_ms();
+      const std::vector<RespValue> replies = client.AskAll(
+          {{"SET", "a", "1"}, {"PING"}, {"SET", "b", "1"}, {"PING"}, {"SET", "c", "1"}});
+      if (world.now_ms() - sent_ms > WithMargin(kClusterDownMs))
+        world.Problem("a pipeline at a node that is cut off takes {} ms", world.now_ms() - sent_ms);
+      for (size_t i = 0; i < replies.size(); i += 2)
+        if (replies[i].ok()) world.Problem("a node that is cut off accepts a write");
     });
   if (&lost != &primary)
     LoseReplica(world, elsewhere, id);

@@ -95,8 +95,8 @@ void Subscribe(Episode& episode) {
   for (const char* const text : {"sadd", "hello"}) {
     const size_t count = Occurrences(*received, text);
     if (count == 1) world.Count("messages heard");
-    episode.Expect(count == 1 || (count == 0 && !must_arrive) || episode.MayHaveLostWrites(),
-                   "a subscriber hears '{}' {} times", text, count);
+    episode.ExpectUnless((count == 0 && !must_arrive) || episode.MayHaveLostWrites(), count == 1,
+                         "a subscriber hears '{}' {} times", text, count);
   }
 }
 

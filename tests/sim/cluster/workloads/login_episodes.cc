@@ -57,12 +57,13 @@ void RaceForCap(Episode& episode) {
     const Words live = episode.LiveHandles(ids);
     const Words listed = list();
     const size_t count = std::max(live.size(), listed.size());
-    episode.Expect(count <= kCap + (episode.is_in_doubt ? episode.failovers() : failovers),
-                   "{} sessions exceed the cap of {} ({})", count, kCap, episode.ns);
+    episode.ExpectUnless(count <= kCap + (episode.is_in_doubt ? episode.failovers() : failovers),
+                         count <= kCap, "{} sessions exceed the cap of {} ({})", count, kCap,
+                         episode.ns);
     if (!episode.is_in_doubt && !episode.MayHaveLostWrites()) {
       episode.Expect(live == listed, "LIST shows {} of {} sessions", listed.size(), live.size());
-      episode.Expect(count >= std::min(logins, kCap) || failovers > 0,
-                     "the cap leaves {} sessions of {} logins", count, logins);
+      episode.ExpectUnless(failovers > 0, count >= std::min(logins, kCap),
+                           "the cap leaves {} sessions of {} logins", count, logins);
     }
     if (count <= kCap || episode.ns != "evict" || episode.world.is_open()) return;
     episode.world.Sleep(2000);  // interrupted evictions resume once a second
@@ -83,8 +84,8 @@ void NameEvicted(Episode& episode) {
     };
     episode.Race({}, {log_in, list});
     const size_t named = login["evicted"].elements.size();
-    episode.Expect(named == 1 || !episode.HasExactCounts() || episode.failovers() > 0,
-                   "the login of {} names {} evicted sessions", user, named);
+    episode.ExpectUnless(!episode.HasExactCounts() || episode.failovers() > 0, named == 1,
+                         "the login of {} names {} evicted sessions", user, named);
   }
 }
 

@@ -131,11 +131,11 @@ class Device {
       if (session.is_null()) continue;
       if (!session.ok() || i == 0) return;
       const RespValue earlier = episode_.Send(client, {"SESSION.GET", ids_[i - 1]});
-      return episode_.Expect(earlier.elements.empty() || episode_.MayHaveLostWrites(),
-                             "{} works after its successor did", ids_[i - 1]);
+      return episode_.ExpectUnless(episode_.MayHaveLostWrites(), earlier.elements.empty(),
+                                   "{} works after its successor did", ids_[i - 1]);
     }
-    episode_.Expect(!logout_.empty() || episode_.MayHaveLostWrites(),
-                    "GET finds a rotating session under none of its ids");
+    episode_.ExpectUnless(episode_.MayHaveLostWrites(), !logout_.empty(),
+                          "GET finds a rotating session under none of its ids");
   }
 
   void Verify() {
@@ -159,9 +159,9 @@ class Device {
     }
     const Words ended =
         HandlesOf(episode_.client.Insist({"SESSION.ENDED", episode_.ns, episode_.user}));
-    episode_.Expect(ended == (logout_[0] == "USER.DELETE" ? Words() : Words{handle_}) ||
-                        (ended.empty() && !world_.keeps_history()),
-                    "ENDED has {} records after {}", ended.size(), fmt::join(logout_, " "));
+    episode_.ExpectUnless(ended.empty() && !world_.keeps_history(),
+                          ended == (logout_[0] == "USER.DELETE" ? Words() : Words{handle_}),
+                          "ENDED has {} records after {}", ended.size(), fmt::join(logout_, " "));
   }
 
   Episode& episode_;
@@ -290,9 +290,9 @@ void ScatterNamespace(Episode& episode) {
       client.GoTo(*home);
     if (world.Chance(30)) {
       const RespValue listed = episode.Send(client, {"SESSION.LIST", episode.ns, episode.user});
-      episode.Expect(
-          !listed.ok() || listed.At(1).elements.size() == 1 || episode.MayHaveLostWrites(),
-          "LIST misses the first stray session, made {}", NameOf(form));
+      episode.ExpectUnless(episode.MayHaveLostWrites(),
+                           !listed.ok() || listed.At(1).elements.size() == 1,
+                           "LIST misses the first stray session, made {}", NameOf(form));
     }
     const Words revocation = AnyRevocation(episode);
     if (!episode.Send(client, revocation).ok() || episode.is_in_doubt) return;
@@ -320,8 +320,9 @@ void ReuseOldId(Episode& episode) {
   // failover.
   const bool has_written =
       reply.Says("NOSESSION") || (reply.ok() && world.weather != World::Weather::kFaults);
-  episode.Expect(!has_written || episode.LiveHandles({ids[2]}).empty() || episode.failovers() > 0,
-                 "the session outlives the reply to its reused id");
+  const bool has_ended = !has_written || episode.LiveHandles({ids[2]}).empty();
+  episode.ExpectUnless(episode.failovers() > 0, has_ended,
+                       "the session outlives the reply to its reused id");
 }
 
 void RepeatRevocation(Episode& episode) {
@@ -431,6 +432,25 @@ void SpareDevice(Episode& episode) {
   };
 }
 
+void SpareTraveller(Episode& episode) {
+  Words ids = {episode.NewId()};
+  std::vector<Words> commands = {{"SESSION.PUT", episode.ns, ids[0], episode.user}};
+  for (auto left = 1 + episode.world.random().Below(6); left > 0; --left) {
+    commands.push_back({"SESSION.ROTATE", ids.back(), "TO", episode.NewId()});
+    ids.push_back(commands.back().back());
+  }
+  const int64_t began_ms = episode.world.now_ms();
+  if (!episode.Prepare(commands)) return;
+  episode.Send(episode.client,
+               {"SESSION.REVOKE", episode.ns, episode.user, "ALL", "EXCEPT", ids.front()});
+  constexpr int64_t kTombstoneMs = 50'000;  // with a margin for fast clocks
+  if (episode.world.now_ms() - began_ms > kTombstoneMs) return;
+  episode.verify = [&episode, ids] {
+    episode.Expect(!episode.LiveHandles({ids.back()}).empty(),
+                   "EXCEPT ends its device after {} renewals", ids.size() - 1);
+  };
+}
+
 void DeleteWhenFull(Episode& episode) {
   World& world = episode.world;
   const std::shared_ptr<Device> device = Device::LogIn(episode);
@@ -450,9 +470,9 @@ void DeleteWhenFull(Episode& episode) {
     episode.Expect(send({"USER.FIND", ns, "email", a}).elements.empty(), "a deleted user is found");
   if (send(world.Chance(50) ? Words{"FRIEND.REMOVE", ns, a, b} : Words{"FRIEND.CLEAR", ns, b}).ok())
     episode.Expect(send({"FRIEND.CHECK", ns, a, b}).At(0).text != "friends", "a friendship stays");
-  if (send({"DEL", a, b}).ok())
-    episode.Expect(send({"EXISTS", a, b}).number() == 0 || episode.MayHaveLostWrites(),
-                   "a deleted key stays");
+  if (!send({"DEL", a, b}).ok()) return;
+  const bool are_gone = send({"EXISTS", a, b}).number() == 0;
+  episode.ExpectUnless(episode.MayHaveLostWrites(), are_gone, "a deleted key stays");
 }
 
 }  // namespace cloakroom

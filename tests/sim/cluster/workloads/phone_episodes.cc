@@ -66,8 +66,8 @@ void LoseRefreshReplies(Episode& episode) {
     episode.Expect(!Present(episode, client, first), "the previous token gives access");
   };
   episode.Race({first}, {repeat, repeat, read});
-  episode.Expect(episode.is_in_doubt || twins.size() < 2 || twins[0] == twins[1],
-                 "parallel repeats get different tokens");
+  episode.ExpectUnless(episode.is_in_doubt, twins.size() < 2 || twins[0] == twins[1],
+                       "parallel repeats get different tokens");
 
   episode.is_in_doubt = true;  // The check ends the session, so it runs only once.
   episode.verify = [&episode, first] {

@@ -9,6 +9,22 @@ namespace {
 
 constexpr const char* kSkips = "idle timeouts skipped";
 
+/// A failover can lose the timeouts of the strict preset in one shard. The shards then differ, and
+/// the error asks to set the preset again.
+void LiftPreset(Episode& episode, const Words& strict) {
+  const Words lift = {"SESSION.POLICY", episode.ns, "SET", "preset", "none"};
+  RespValue reply;
+  const bool is_lifted = episode.world.Await(20'000, [&] {
+    reply = episode.client.Ask(lift);
+    const bool differs = reply.text.ends_with("SET it again");
+    episode.ExpectUnless(episode.MayHaveLostWrites(), !differs, "the policies differ: {}",
+                         reply.text);
+    if (differs) episode.client.Insist(strict);
+    return reply.ok();
+  });
+  episode.Expect(is_lifted, "the preset cannot be lifted: {}", reply.text);
+}
+
 }  // namespace
 
 void ChangePresets(World& world) {
@@ -58,8 +74,7 @@ void OutlivePreset(Episode& episode) {
   const Words command = world.Any(commands);
   const RespValue reply = episode.Send(episode.client, command);
   if (!reply.ok() && !reply.Says("NOSESSION")) return;
-  // This can fail for good, if a failover has lost the timeouts of the strict preset in one shard.
-  episode.Send(episode.client, {"SESSION.POLICY", episode.ns, "SET", "preset", "none"});
+  LiftPreset(episode, strict);
   episode.verify = [&episode, handles, name = command[0]] {
     const RespValue session =
         episode.client.Insist({"SESSION.READ", episode.ns, episode.user, handles[0]});

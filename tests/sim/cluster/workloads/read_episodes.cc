@@ -60,13 +60,13 @@ class ReadRace {
                                             world_.Chance(95) ? Form::kPlain : Form::kMulti);
       const bool may_be_lost = has_faults_ && before.primary_changes &&
                                before.primary_changes != world_.primary_changes();
-      if (!reply.ok() || may_be_lost) continue;
+      if (!reply.ok()) continue;
       const bool is_right =
           reply["user"].text.empty()
               ? may_have_ended_
               : !before.has_ended && reply["fields"]["n"].number() >= before.count;
-      episode_.Expect(is_right, "after count {}{}, {} shows {}", before.count,
-                      before.has_ended ? " and the end" : "", client.node(), reply.Shown());
+      episode_.ExpectUnless(may_be_lost, is_right, "after count {}{}, {} shows {}", before.count,
+                            before.has_ended ? " and the end" : "", client.node(), reply.Shown());
     }
   }
 
@@ -178,6 +178,8 @@ void ReadEverywhere(Episode& episode) { ReadRace(episode).Run(); }
 void ExtendAtReplica(Episode& episode) {
   World& world = episode.world;
   const std::string id = episode.NewId();
+  const auto owner = [&] { return world.topology().OwnerOf(SlotOf(id))->id; };
+  const ShardId first_owner = owner();
   // Skip runs with faults, because a primary that is paused or has a full disk extends no sessions.
   if (world.weather == World::Weather::kFaults ||
       !episode.Prepare({{"SESSION.PUT", episode.ns, id, episode.user, "IDLE", "6"}}))
@@ -187,9 +189,10 @@ void ExtendAtReplica(Episode& episode) {
   for (const Host* const replica : ReplicasOf(world, id)) episode.client.GoTo(*replica);
   const RespValue reply = episode.Send(episode.client, {"SESSION.GET", id});
   // A slot migration that waits for a new primary shifts the session's times by that delay.
-  episode.Expect(reply.elements.empty() || episode.failovers() > 0 ||
-                     reply["seen"].number() - reply["created"].number() >= 300,
-                 "a read at {} does not extend the session", episode.client.node());
+  episode.ExpectUnless(
+      episode.failovers() > 0 && owner() != first_owner,
+      reply.elements.empty() || reply["seen"].number() - reply["created"].number() >= 300,
+      "a read at {} does not extend the session", episode.client.node());
 }
 
 void ReadFirstAtReplica(Episode& episode) {

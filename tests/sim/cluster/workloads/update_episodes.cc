@@ -75,8 +75,8 @@ void UpdateAllSessions(Episode& episode) {
   };
   episode.Race(ids, {update, renew, count});
   if (!reply.ok()) return;
-  episode.Expect(reply.number() == 3 || !episode.HasExactCounts(), "UPDATE counts {} of 3 sessions",
-                 reply.text);
+  episode.ExpectUnless(!episode.HasExactCounts(), reply.number() == 3,
+                       "UPDATE counts {} of 3 sessions", reply.text);
   episode.verify = [&episode, ids] {
     // Requests that read their sessions before the update now save them.
     for (const std::string& id : ids)
@@ -107,9 +107,37 @@ void SaveAfterUpdate(Episode& episode) {
                      session["updated"].Shown());
       const RespValue later =
           episode.client.Insist({"SESSION.GET", id, "NOTOUCH", "SEEN", session["version"].text});
-      episode.Expect(later["updated"].elements.empty() || episode.is_in_doubt,
-                     "a read after the update misses {}", later["updated"].Shown());
+      episode.ExpectUnless(episode.is_in_doubt, later["updated"].elements.empty(),
+                           "a read after the update misses {}", later["updated"].Shown());
     }
+  };
+}
+
+void SaveAfterLostUpdate(Episode& episode) {
+  World& world = episode.world;
+  episode.UseFreshNamespace();
+  const std::string id = episode.NewId(episode.user);
+  if (!episode.Prepare({{"SESSION.PUT", episode.ns, id, episode.user}})) return;
+  const auto update = [&episode](const std::string& role) -> Words {
+    return {"SESSION.UPDATE", episode.ns, episode.user, "ALL", "FIELDS", "1", "role", role};
+  };
+  int64_t seen = 1;
+  for (int left = 2; left > 0 && world.storms(); --left) {
+    Host* const primary = world.PrimaryOf(id);
+    if (primary == nullptr || !primary->serves()) break;
+    // The primary reads the update, and is replaced before a replica has it.
+    for (const Host* const other : world.Members()) world.Cut(*primary, *other, 1200);
+    episode.client.GoTo(*primary);
+    static_cast<void>(episode.client.Listen(update("editor"), 10));
+    episode.client.GoTo(*primary);
+    seen = std::max(seen, episode.Send(episode.client, {"SESSION.GET", id})["version"].number());
+    world.Await(3000, [&] { return world.IsWhole() && world.PrimaryOf(id) != primary; });
+  }
+  if (!episode.Send(episode.client, update("guest")).ok()) return;
+  episode.verify = [&episode, id, seen = std::to_string(seen)] {
+    const RespValue session = episode.client.Insist({"SESSION.GET", id, "NOTOUCH", "SEEN", seen});
+    episode.Expect(session["updated"].Shown() == "[role]", "SEEN {} would undo the update in {}",
+                   seen, session.Shown());
   };
 }
 
@@ -149,8 +177,8 @@ void UpdateByHandle(Episode& episode) {
   };
   episode.Race(ids, {claim("editor"), claim("guest"),
                      [&](RespClient& client) { RenewAcrossShards(episode, client, ids); }});
-  episode.Expect(winners.size() == 1 || (winners.empty() && !episode.HasExactCounts()),
-                 "{} updates of one version succeed", winners.size());
+  episode.ExpectUnless(winners.empty() && !episode.HasExactCounts(), winners.size() == 1,
+                       "{} updates of one version succeed", winners.size());
   episode.Expect(conflicts < 2, "an UPDATE conflicts with its own repetition");
   if (!winners.empty())
     episode.verify = [&episode, ids, winners] { ExpectRole(episode, ids, winners[0]); };

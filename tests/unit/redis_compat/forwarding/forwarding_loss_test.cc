@@ -186,6 +186,40 @@ TEST_F(ForwardingLossTest, RequestsDoNotWaitForever) {
   EXPECT_EQ(Ask(peer, "GET k\r\n"), "$-1\r\n") << "it was not executed later";
 }
 
+// The pipeline is longer than a waiting connection reads ahead.
+TEST_F(ForwardingLossTest, RequestsThatArriveTogetherWaitTogether) {
+  constexpr int kTransactions = 200;
+  SetPrimary(-1);
+  const SimPeerPtr peer = Connect(1);
+  std::string pipeline;
+  for (int i = 0; i < kTransactions; ++i)
+    pipeline += "MULTI\r\nSET k " + std::string(4000, 'v') + "\r\nEXEC\r\nPING\r\n";
+  Ask(peer, pipeline);
+  Pass(kPrimaryWaitMs + 300);
+  const std::string errors = Ask(Connect(1), "INFO errorstats\r\n");
+  EXPECT_TRUE(errors.contains("errorstat_CLUSTERDOWN:count=200\r\n")) << errors;
+  EXPECT_TRUE(peer->Take().ends_with("not executed\r\n+PONG\r\n"));
+
+  EXPECT_EQ(Ask(peer, "INCR n\r\n"), "") << "a later request has its own time";
+  Pass(kPrimaryWaitMs - 100);
+  SetPrimary(2);
+  Pass(ClientRoutes::kRetryMs);
+  EXPECT_EQ(peer->Take(), ":1\r\n");
+}
+
+TEST_F(ForwardingLossTest, AnErrorCountsAtTheNodeThatMakesIt) {
+  const SimPeerPtr peer = Connect(1);
+  EXPECT_TRUE(Ask(peer, "SET k text\r\nLPOP k\r\n").contains("-WRONGTYPE"));
+  peer->Send("INCR n\r\n");
+  nodes[1]->network.Settle();
+  Break();
+  Settle();
+  EXPECT_EQ(peer->Take(), kUncertain);
+  EXPECT_TRUE(Ask(peer, "INFO errorstats\r\n")
+                  .contains("# Errorstats\r\nerrorstat_UNCERTAIN:count=1\r\n\r\n"));
+  EXPECT_TRUE(AskPrimary("INFO errorstats\r\n").contains("errorstat_WRONGTYPE:count=1\r\n"));
+}
+
 // A node that never becomes the primary does not make requests wait forever either.
 TEST_F(ForwardingLossTest, AWrongPrimaryDoesNotProlongTheWait) {
   SetPrimary(-1);

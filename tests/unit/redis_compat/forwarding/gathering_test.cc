@@ -73,6 +73,14 @@ TEST(GatheringTest, RefusalDoesNotHideAnUncertainPart) {
   EXPECT_EQ(Gathered("mset", {"-OOM full\r\n", "-UNCERTAIN lost\r\n"}), "-UNCERTAIN lost\r\n");
 }
 
+// The session may have been updated in the shard without replicas, and have moved since.
+TEST(GatheringTest, AConflictDoesNotHideAnUnconfirmedPart) {
+  EXPECT_EQ(Gathered("session.update", {":0\r\n", "-VERCONFLICT 2\r\n", "-NOREPLICAS none\r\n"}),
+            "-PARTIAL Some shards have answered, but shard 2 replied: NOREPLICAS none\r\n");
+  EXPECT_EQ(Gathered("session.update", {"-VERCONFLICT 2\r\n", "-NOREPLICAS none\r\n"}),
+            "-NOREPLICAS none\r\n");
+}
+
 TEST(GatheringTest, AShardThatFailsIsNamed) {
   EXPECT_EQ(Gathered("dbsize", {":3\r\n", "-CLUSTERDOWN gone\r\n"}),
             "-PARTIAL Some shards have answered, but shard 1 replied: CLUSTERDOWN gone\r\n");

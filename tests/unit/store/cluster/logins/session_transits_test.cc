@@ -14,7 +14,7 @@ class SessionTransitsTest : public TwoPrimariesTest {
  protected:
   struct Parts {
     Parts(Primary& primary, Random& its_random)
-        : logins(primary.rpc, its_random, {[] {}, [](std::string_view /*ns*/) { return true; }}),
+        : logins(primary.rpc, its_random, {[](std::string_view /*ns*/) { return true; }}),
           arrivals(primary.rpc, logins),
           checks(primary.rpc),
           answers(primary.rpc, logins, checks) {
