@@ -276,7 +276,9 @@ bool PrimaryChannel::Reopen() {
   }
   if (!Open()) {
     // A busy primary accepts no connections, but that time does not count toward the timeout.
-    if (context_.primaries.IsBusy(shard_)) waits_since_us_ = context_.clock.MonotonicUs();
+    // Reroute() may have replaced all requests, and the new ones begin their own wait.
+    if (context_.primaries.IsBusy(shard_) || !waits_since_us_)
+      waits_since_us_ = context_.clock.MonotonicUs();
     return false;
   }
   waiting_ = false;
