@@ -362,6 +362,8 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
   return std::nullopt;
 }
 
+void ScriptRunner::CountError(std::string_view reply) { parts_.meter.CountError(reply); }
+
 size_t ScriptRunner::CallFromScript(std::span<const std::string_view> argv, size_t args_bytes,
                                     int protocol, size_t free_bytes, std::string& out) {
   const Args args(argv);

@@ -118,6 +118,7 @@ class ScriptRunner final : private ScriptHost {
   [[nodiscard]] std::optional<bool> MayCall(std::span<const std::string_view> argv) const override;
   void LogFromScript(int level, std::string_view line) override;
   [[nodiscard]] bool LetOthersRun() override;
+  void CountError(std::string_view reply) override;
 
   [[nodiscard]] int64_t NextPause(int64_t now_us) const;
   [[nodiscard]] std::optional<Error> Refusal(const ClientState& client, const ScriptCall& call);

@@ -121,7 +121,8 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, boo
   const bool of_data = (command.spec->flags & (kWrite | kReadonly)) != 0;
   if (of_data) gathering->args.assign(args.all().begin(), args.all().end());
   gathering->began_us = clock_.MonotonicUs();
-  gathering->until_us = gathering->began_us + kPrimaryWaitMs * 1000;
+  gathering->until_us =
+      gathering->began_us + (kPrimaryWaitMs - route.order().WaitedBehindMs()) * 1000;
   route.order().Gather(std::move(gathering));
   Gathering& all = *route.order().gathering();
   all.allows_partial = routing.AllowsPartial(args);

@@ -201,9 +201,14 @@ class Appender {
 
   void AppendTable() {
     if (Push("err", LUA_TSTRING)) {
+      const size_t start = out_.size();
       AppendErrorLine(LineAt(lua_, -1), out_);
       lua_pop(lua_, 1);
-      return RecordCounted(lua_);
+      RecordCounted(lua_);
+      // The reply as a whole is counted like that of any command.
+      if (count_ > 1 && !state_.error_was_counted)
+        state_.host->CountError(std::string_view(out_).substr(start));
+      return;
     } else if (Push("ok", LUA_TSTRING)) {
       out_ += '+';
       AppendOneLine(out_, LineAt(lua_, -1));

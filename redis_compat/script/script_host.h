@@ -22,6 +22,8 @@ class ScriptHost {
   [[nodiscard]] virtual size_t CallFromScript(std::span<const std::string_view> args,
                                               size_t args_bytes, int protocol, size_t free_bytes,
                                               std::string& out) = 0;
+  /// Counts an error that the script itself has put into an array or map of its reply.
+  virtual void CountError(std::string_view /*reply*/) {}
   /// Whether the script's client is permitted to run a command. nullopt if the command is unknown.
   [[nodiscard]] virtual std::optional<bool> MayCall(
       std::span<const std::string_view> args) const = 0;

@@ -9,6 +9,7 @@
 #include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
+#include "redis_compat/dispatch/overdue.h"
 #include "redis_compat/dispatch/services.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/collections/set_value.h"
@@ -76,6 +77,7 @@ Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
   if (rows.Owns(slot)) return ctx.Suspend(await::Slot{});
   if (ctx.services.rpc().wind_down.Holds(ctx.client.id))
     return ctx.Suspend(await::RemoteCall{ctx.client.id});
+  TRY_VOID(CheckNotOverdue(ctx, slot));
   if (!rows.outgoing().MayBegin(from)) return ctx.RetryAfter(kSendRetryMs);
   ctx.Touch(*source);
   offer.key = args[2];

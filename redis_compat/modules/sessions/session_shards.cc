@@ -11,6 +11,7 @@
 #include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
+#include "redis_compat/dispatch/overdue.h"
 #include "redis_compat/dispatch/services.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/base/check.h"
@@ -161,6 +162,8 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
                 cap.max != 0     ? "the session limit"
                 : may_be_revoked ? "AUTHAT"
                                  : "whether the user is blocked");
+  TRY_VOID(
+      CheckNotOverdue(ctx_, cap.max == 0 ? std::optional<uint32_t>(SlotOf(user)) : std::nullopt));
   const std::optional<Result<void>> outcome = checks_->Check(
       ctx_.client.id, {.ns = std::string(ns),
                        .user = std::string(user),
@@ -350,6 +353,7 @@ Result<std::optional<IssuedSession>> OtherShards::LogInRemotely(const PresentedT
     if (IsLive(found) && !found.view.anonymous() && !request.to) return std::nullopt;
     if (ctx_.services.rpc().wind_down.Holds(ctx_.client.id))
       return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
+    TRY_VOID(CheckNotOverdue(ctx_, SlotOf(place)));
     // The other shard would have to log its refusal, in the space that logouts need.
     const TopologyShard* const owner = cluster_->topology()->OwnerOf(SlotOf(place));
     if (owner != nullptr && cluster_->HasFullDisk(owner->primary)) return ShardDiskIsFull();

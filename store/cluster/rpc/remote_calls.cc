@@ -62,7 +62,14 @@ void RemoteCalls::OnTopologyChanged() {
   }
 }
 
+bool RemoteCalls::HasTimedOut(std::optional<uint32_t> slot, TimeMs since_ms) const {
+  return std::ranges::any_of(timed_out_ms_, [&](const auto& each) {
+    return each.second > since_ms && (!slot || each.first == context_.PrimaryOf(*slot));
+  });
+}
+
 void RemoteCalls::Clear() {
+  timed_out_ms_.clear();
   due_.clear();
   calls_.clear();
   names_.clear();
@@ -73,6 +80,7 @@ void RemoteCalls::OnReply(NodeMessageKind kind, uint64_t number, std::string rep
   const auto open = name == names_.end() ? calls_.end() : calls_.find(name->second);
   if (open == calls_.end() || open->second.call.kind != kind || open->second.reply) return;
   open->second.reply = std::move(reply);
+  if (!timed_out_ms_.empty()) timed_out_ms_.erase(context_.PrimaryOf(open->second.call.slot));
   Advance(open);
 }
 
@@ -100,8 +108,11 @@ void RemoteCalls::Advance(Calls::iterator open) {
   const bool may_act =
       !call.owner_slot || (context_.Serves(*call.owner_slot) && context_.MayLog(0, LogUse::kBegun));
   if (its.reply && may_act) return Deliver(open, *its.reply);
-  if (call.until_us.value_or(INT64_MAX) <= context_.NowUs())
+  if (call.until_us.value_or(INT64_MAX) <= context_.NowUs()) {
+    if (context_.peers.topology && !context_.Owns(call.slot))
+      timed_out_ms_[context_.PrimaryOf(call.slot)] = context_.shard.steady();
     return Extract(open).mapped().call.on_timeout(its.was_sent);
+  }
   // An ordered request is not queued while migration blocks its slot, because a later command could
   // overtake it.
   const bool is_local = call.execute_here && context_.Owns(call.slot);

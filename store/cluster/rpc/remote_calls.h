@@ -58,6 +58,9 @@ class RemoteCalls {
   /// Sends some of the requests that are due.
   void Step();
   [[nodiscard]] bool idle() const { return calls_.empty(); }
+  /// Whether a call to the owner of `slot`, or to any shard, has timed out after the steady time
+  /// `since_ms`, and that shard has not replied since.
+  [[nodiscard]] bool HasTimedOut(std::optional<uint32_t> slot, TimeMs since_ms) const;
   /// Whether a request is due within `span_us`.
   [[nodiscard]] bool IsDue(int64_t span_us) const {
     return !due_.empty() && due_.begin()->first <= context_.NowUs() + span_us;
@@ -88,6 +91,7 @@ class RemoteCalls {
   Calls calls_;
   Due due_;
   std::unordered_map<uint64_t, std::string> names_;  // call names, by request number
+  std::map<NodeId, TimeMs> timed_out_ms_;  // the silent primaries, with their last timeouts
   uint64_t number_ = 0;
 };
 

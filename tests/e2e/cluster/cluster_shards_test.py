@@ -350,12 +350,21 @@ class ShardsTest(ShardsCase):
                    for name in names}
         kept = next(name for name in names if not is_dead[name])
         gone = next(name for name in names if is_dead[name])
+        visitors = [f"{{{kept}}}visitor-number-{number}" for number in range(3)]
+        for visitor in visitors:
+            nodes[0].call("SESSION.PUT", "web", visitor, "")
         for node in lost:
             node.kill()
+        logins = self.connect(nodes[0])
+        logins.send_bytes(b"".join(encode(("SESSION.ROTATE", each, "USER", gone))
+                                   for each in visitors))
         with self.assertRaisesRegex(ReplyError, "PARTIAL|CLUSTERDOWN"):
             nodes[0].call("DBSIZE")
         self.assertEqual(self.answer(nodes[0], kept), kept.encode())
         self.assertRegex(self.answer(nodes[0], gone), "^CLUSTERDOWN")
+        # Only the first login of the pipeline waits for the dead shard.
+        self.assertEqual(["nothing was changed" in str(logins.read()) for _ in visitors],
+                         [False, True, True])
         errors = nodes[0].call("INFO", "errorstats").split()
         self.assertLessEqual({b"errorstat_CLUSTERDOWN:count=1", b"errorstat_PARTIAL:count=1"},
                              set(errors))

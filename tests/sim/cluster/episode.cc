@@ -60,10 +60,12 @@ std::vector<RespValue> Episode::SendAll(RespClient& via, const std::vector<Words
   for (size_t i = 0; i < replies.size(); ++i) {
     const RespValue& reply = replies[i];
     if (reply.ok() || IsVerdict(reply) || IsRefusal(reply, form)) continue;
+    // A shard that discards its part of a transaction does so for all of its commands.
+    const bool is_shared = commands.size() > 1 && reply.text.contains("EXECABORT");
     // CROSSSLOT is expected if a namespace's sessions spread over several shards after a
     // transaction was split by shard.
     if (form != Form::kMulti || !reply.IsPartialFor("CROSSSLOT session."))
-      via.CheckError(commands[i], reply);
+      via.CheckError(is_shared ? Words{"EXEC"} : commands[i], reply);
     if (commands[i][0] != "SESSION.GET") is_in_doubt = true;
   }
   return replies;

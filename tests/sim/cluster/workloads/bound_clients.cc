@@ -155,14 +155,19 @@ void CheckTimeLimits(World& world) {
       client.GoTo(lost);
       client.patience_ms = 2 * kClusterDownMs;
       world.Sleep(WithMargin(kLeaseMs) + 150);
-      // A PING waits for the replies before it, and so separates the writes.
+      // A PING waits for the replies before it, and so separates the requests.
       const int64_t sent_ms = world.now_ms();
-      const std::vector<RespValue> replies = client.AskAll(
-          {{"SET", "a", "1"}, {"PING"}, {"SET", "b", "1"}, {"PING"}, {"SET", "c", "1"}});
+      const std::vector<RespValue> replies = client.AskAll({{"SET", "a", "1"},
+                                                            {"PING"},
+                                                            {"DBSIZE"},
+                                                            {"PING"},
+                                                            {"DBSIZE"},
+                                                            {"PING"},
+                                                            {"SET", "c", "1"}});
       if (world.now_ms() - sent_ms > WithMargin(kClusterDownMs))
         world.Problem("a pipeline at a node that is cut off takes {} ms", world.now_ms() - sent_ms);
       for (size_t i = 0; i < replies.size(); i += 2)
-        if (replies[i].ok()) world.Problem("a node that is cut off accepts a write");
+        if (replies[i].ok()) world.Problem("a node that is cut off answers for a primary");
     });
   if (&lost != &primary)
     LoseReplica(world, elsewhere, id);

@@ -154,6 +154,13 @@ TEST_F(ServerFamilyTest, InfoSaysWhatClientsRead) {
   EXPECT_EQ(Info("db0"), "keys=2,expires=2,avg_ttl=1000");
 }
 
+TEST_F(ServerFamilyTest, EachErrorInAScriptsReplyCountsOnce) {
+  static_cast<void>(h.Run("EVAL", "return {1, {err='MINE a'}, redis.pcall('GET')}", "0"));
+  static_cast<void>(h.Run("EVAL", "return {err='MINE b'}", "0"));
+  EXPECT_EQ(Info("errorstat_MINE"), "count=2");
+  EXPECT_EQ(Info("errorstat_ERR"), "count=1");
+}
+
 TEST_F(ServerFamilyTest, InfoCountsAndResets) {
   static_cast<void>(h.Run("GET", "absent"));
   static_cast<void>(h.Run("GET"));
