@@ -101,7 +101,8 @@ RULES = (
          r"docker/debian/.* docker/[\w.]+\.(conf|cfg|json|ya?ml|py) docker/Dockerfile",
          "tests:for:tests/e2e/operation long:for:tests/e2e/operation "
          "long:soak users chart service"),
-    Rule("the benchmarks", r"bench/.*\.(cc|h|py|js|php|rb|ru) tests/unit/bench/.*", "long:bench"),
+    Rule("the benchmarks", r"bench/.*\.(cc|h|go|py|js|php|rb|ru) tests/unit/bench/.*",
+         "long:bench"),
     Rule("it runs the benchmark of Spring", r"bench/rows/(bench|spring_rows)\.py",
          "stores:for:client/java"),
     Rule("the load generator has unit tests", f"bench/load{CPP}", "asan:bench"),

@@ -69,8 +69,8 @@ TimeMs ReplyOrder::WaitedBehindMs() const {
     return 0;
   const TimeMs received_ms = connection_.client.received_ms;
   if (received_ms < backlog_until_ms_) return kPrimaryWaitMs;
-  return received_ms <= refused_ms_ && !InjectBug(Bug::kPipelineWaitsInTurn) ? now - received_ms
-                                                                             : 0;
+  return received_ms <= refused_ms_ && !InjectBug(Bug::kPipelineWaitsSerially) ? now - received_ms
+                                                                               : 0;
 }
 
 bool ReplyOrder::HoldsPushes(bool has_partial_reply) {

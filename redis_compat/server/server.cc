@@ -13,7 +13,6 @@
 #include "redis_compat/server/cluster_hooks.h"
 #include "redis_compat/server/graceful_shutdown.h"
 #include "redis_compat/server/replica_script_limit.h"
-#include "redis_compat/server/script_catch_up.h"
 #include "redis_compat/server/server_parts.h"
 #include "redis_compat/server/server_setup.h"
 #include "redis_compat/server/server_startup.h"
@@ -22,6 +21,7 @@
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
 #include "store/cluster/rows/shard_rows.h"
+#include "store/cluster/rpc/script_catch_up.h"
 #include "store/keyspace/restore_mark.h"
 
 namespace cloakroom {

@@ -94,7 +94,7 @@ enum class Bug : uint8_t {
   kTrustsLateReply,        // WAIT confirms a lost write whose reply came after the failover
   kLosesLoginAtHandOver,   // a login in progress is lost in a handover
   kWaitsWhenCutOff,        // a node that is cut off never fails the requests that it has forwarded
-  kPipelineWaitsInTurn,    // each transaction of a pipeline waits anew for a primary
+  kPipelineWaitsSerially,  // each transaction of a pipeline waits anew for a primary
   kRepeatsAbandonedCommand,  // a revocation in all shards goes on although its client has left
   kScriptsDelayHandOver,     // scripts start while a primary hands over or takes over
   // Rows that concern several shards.
@@ -133,8 +133,8 @@ enum class Bug : uint8_t {
   kEvictionIsAsynchronous,   // a login is answered before the replicas have its eviction
   kRevokesWithoutSync,       // a logout or revocation is answered before fsync
   kScansByToken,             // a scan misses a session whose new token precedes the cursor
-  kExceptStopsAtHome,  // EXCEPT loses a session that has returned to the shard, and left again
-  kEndsSparedDevice,   // EXCEPT spares nothing if its token's shard cannot be asked
+  kExceptStopsAtReturn,  // EXCEPT loses a session that has returned to the shard, and left again
+  kEndsSparedDevice,     // EXCEPT spares nothing if its token's shard cannot be asked
   // Clusters too large for a full mesh.
   kIgnoresVoterReports,   // a node considers all nodes down that it has no contact with
   kBatchesNoChanges,      // each join and each shard change needs its own topology version

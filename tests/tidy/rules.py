@@ -163,7 +163,7 @@ MAY_INCLUDE = {
                                  "store/snapshot", "store/persistence", "store/rdb/byte_pieces.h",
                                  "redis_compat/modules/backup_control.h", "store/shard",
                                  "store/env"],
-    "redis_compat/server": ["redis_compat/events",
+    "redis_compat/server": ["redis_compat/events", "store/cluster/rpc/script_catch_up.h",
                             "redis_compat/acl", "redis_compat/connections", "redis_compat/cluster",
                             "redis_compat/tracking", "redis_compat/command", "redis_compat/config",
                             "redis_compat/dispatch", "redis_compat/forwarding", "redis_compat/jobs",

@@ -9,8 +9,8 @@
 #include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
-#include "redis_compat/dispatch/overdue.h"
 #include "redis_compat/dispatch/services.h"
+#include "redis_compat/modules/sessions/session_waits.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/collections/set_value.h"
 

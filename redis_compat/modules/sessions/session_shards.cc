@@ -11,7 +11,6 @@
 #include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
-#include "redis_compat/dispatch/overdue.h"
 #include "redis_compat/dispatch/services.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/base/check.h"

@@ -7,6 +7,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/dispatch/late_revocation.h"
+#include "redis_compat/dispatch/services.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/user_checks.h"
 #include "store/operations/sessions/session_rules.h"
@@ -92,6 +93,13 @@ bool AsksToConfirm(CommandContext& ctx, std::string_view ns, std::string_view us
   if (!AsksToConfirm(ctx.client, ctx.shard, ns, user, reply.out())) return false;
   ctx.client.options.close_after_reply = true;
   return true;
+}
+
+Result<void> CheckNotOverdue(const CommandContext& ctx, std::optional<uint32_t> slot) {
+  if (ctx.client.wait.is_new() &&
+      ctx.services.rpc().calls.HasTimedOut(slot, ctx.client.received_ms))
+    return OtherShardUnreachable();
+  return {};
 }
 
 Result<void> AwaitEvictions(CommandContext& ctx, std::string_view ns, std::string_view user) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string_view>
 
@@ -81,5 +82,9 @@ namespace cloakroom {
 /// Replies with the number of ended sessions, or with PARTIAL if AwaitDepartures timed out. The
 /// batch is committed in both cases.
 Result<void> ReplyEnded(size_t count, bool is_complete, Reply& reply);
+
+/// Refuses a command that was queued while another one waited in vain for the shard of `slot`, so
+/// that a pipeline waits only once. Without a slot, the command needs all shards.
+[[nodiscard]] Result<void> CheckNotOverdue(const CommandContext& ctx, std::optional<uint32_t> slot);
 
 }  // namespace cloakroom

@@ -168,7 +168,7 @@ void UserChecks::AskToResolve(Job& job, const SessionKey& token) {
 CallStatus UserChecks::OnResolved(Job& job, const UserAnswer& answer) {
   std::optional<SessionKey> next = answer.successor;
   // The session may have come back to this shard, and left it again.
-  if (next && rpc_.Owns(next->slot()) && !InjectBug(Bug::kExceptStopsAtHome))
+  if (next && rpc_.Owns(next->slot()) && !InjectBug(Bug::kExceptStopsAtReturn))
     next = SuccessorSession(rpc_.sessions(), *next, rpc_.shard.now()).value_or(*next);
   if (next) job.resolved = next;
   if (next && !rpc_.Owns(next->slot()) && ++job.count < RotatedToken::kMax)

@@ -217,7 +217,7 @@ INSTANTIATE_TEST_SUITE_P(
     TimeLimits, WorkloadPlantedTest,
     testing::Values(std::pair(Bug::kScriptLosesLease, "ScriptLosesLease"),
                     std::pair(Bug::kWaitsWhenCutOff, "WaitsWhenCutOff"),
-                    std::pair(Bug::kPipelineWaitsInTurn, "PipelineWaitsInTurn"),
+                    std::pair(Bug::kPipelineWaitsSerially, "PipelineWaitsSerially"),
                     std::pair(Bug::kServesKeysByRole, "ServesKeysByRole"),
                     std::pair(Bug::kTrustsOldHeartbeats, "TrustsOldHeartbeats")),
     kName);
@@ -320,7 +320,8 @@ INSTANTIATE_TEST_SUITE_P(Pages, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kScansByToken, "ScansByToken")), kName);
 INSTANTIATE_TEST_SUITE_P(Except, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kEndsSparedDevice, "EndsSparedDevice"),
-                                         std::pair(Bug::kExceptStopsAtHome, "ExceptStopsAtHome")),
+                                         std::pair(Bug::kExceptStopsAtReturn,
+                                                   "ExceptStopsAtReturn")),
                          kName);
 INSTANTIATE_TEST_SUITE_P(SlowReaders, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kIgnoresClientBudget,

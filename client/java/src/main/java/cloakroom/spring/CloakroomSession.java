@@ -3,6 +3,7 @@ package cloakroom.spring;
 import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
 
 import cloakroom.spring.Users.Owner;
+import cloakroom.spring.link.Commands;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Map;

@@ -1,6 +1,7 @@
 package cloakroom.spring;
 
 import cloakroom.spring.config.SessionLabel;
+import cloakroom.spring.link.Commands;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.Objects;
@@ -73,7 +74,8 @@ public final class CloakroomSessionAutoConfiguration {
     factory = forSessions.getIfAvailable(forAll::getIfAvailable);
     Assert.state(factory != null, "cloakroom.session.namespace needs a RedisConnectionFactory: "
         + "add spring-boot-starter-data-redis");
-    records = new Records(new Commands(factory, properties.namespace()));
+    records = new Records(
+        new Commands(factory, properties.namespace(), () -> RequestState.current().waits));
     checkServer();
   }
 

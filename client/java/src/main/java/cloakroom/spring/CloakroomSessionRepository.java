@@ -3,6 +3,7 @@ package cloakroom.spring;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
 
+import cloakroom.spring.link.Reply;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;

@@ -1,5 +1,6 @@
 package cloakroom.spring;
 
+import cloakroom.spring.link.Commands;
 import jakarta.servlet.http.Cookie;
 import jakarta.servlet.http.HttpServletRequest;
 import java.util.Set;

@@ -1,5 +1,6 @@
 package cloakroom.spring;
 
+import cloakroom.spring.link.Reply;
 import java.time.Instant;
 import java.util.Map;
 

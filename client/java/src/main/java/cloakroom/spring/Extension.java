@@ -1,5 +1,6 @@
 package cloakroom.spring;
 
+import cloakroom.spring.link.Commands;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;

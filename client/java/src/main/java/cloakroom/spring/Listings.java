@@ -2,6 +2,7 @@ package cloakroom.spring;
 
 import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
 
+import cloakroom.spring.link.Reply;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;

@@ -1,5 +1,6 @@
 package cloakroom.spring;
 
+import cloakroom.spring.link.Commands;
 import org.springframework.dao.DataAccessException;
 import org.springframework.http.HttpStatus;
 import org.springframework.web.bind.annotation.ResponseStatus;

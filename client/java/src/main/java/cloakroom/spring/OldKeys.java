@@ -4,6 +4,9 @@ import static org.springframework.session.FindByIndexNameSessionRepository.PRINC
 
 import cloakroom.spring.CloakroomSessionProperties.TakeOver;
 import cloakroom.spring.Users.Owner;
+import cloakroom.spring.link.Commands;
+import cloakroom.spring.link.Reply;
+import cloakroom.spring.link.Retries;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -206,8 +209,8 @@ record OldKeys(
   }
 
   private Map<String, byte[]> readHash(String id) {
-    return Retries.run(
-        Retries.Effect.READ, () -> redis.<String, byte[]>opsForHash().entries(keyOf(id)));
+    return Retries.run(RequestState.current().waits, Retries.Effect.READ,
+        () -> redis.<String, byte[]>opsForHash().entries(keyOf(id)));
   }
 
   private void deleteKeys(String id, Session old) {

@@ -1,5 +1,6 @@
 package cloakroom.spring;
 
+import cloakroom.spring.link.Commands;
 import java.time.Duration;
 import java.util.function.Supplier;
 import org.apache.commons.logging.Log;

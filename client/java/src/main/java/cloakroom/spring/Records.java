@@ -3,6 +3,8 @@ package cloakroom.spring;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import cloakroom.spring.Stored.Reread;
+import cloakroom.spring.link.Commands;
+import cloakroom.spring.link.Reply;
 import java.nio.ByteBuffer;
 import java.nio.CharBuffer;
 import java.nio.charset.CodingErrorAction;
@@ -24,8 +26,6 @@ import org.springframework.dao.DataAccessException;
 final class Records {
   /** The longest timeout that the server accepts: ten years. */
   static final long SECONDS_MAX = 315_360_000;
-
-  static final int TOKEN_LENGTH_MIN = 22;
 
   /** The prefix that pads a short session id to the minimum token length. */
   private static final String PADDING = "short-spring-session-id:";
@@ -76,11 +76,12 @@ final class Records {
 
   /** Returns the id of an internal record. It is shorter than a token, so no cookie matches it. */
   static String privateId(String name) {
-    return Base64.getUrlEncoder().encodeToString(sha256(name)).substring(0, TOKEN_LENGTH_MIN - 1);
+    return Base64.getUrlEncoder().encodeToString(sha256(name))
+        .substring(0, Commands.TOKEN_LENGTH_MIN - 1);
   }
 
   static String tokenOf(String id) {
-    return id.length() < TOKEN_LENGTH_MIN ? PADDING + id : id;
+    return id.length() < Commands.TOKEN_LENGTH_MIN ? PADDING + id : id;
   }
 
   static String idOf(String token) {

@@ -1,5 +1,7 @@
 package cloakroom.spring;
 
+import cloakroom.spring.link.Commands;
+import cloakroom.spring.link.Reply;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -109,7 +111,8 @@ final class RememberedDevices {
   }
 
   ListedId find(String namespace, String secret) {
-    Commands commands = new Commands(records.commands().factory(), namespace);
+    Commands commands =
+        new Commands(records.commands().factory(), namespace, records.commands().waits());
     Reply reply = commands.inNamespace("RESUME", secret, "PEEK");
     if (reply.isNil()) {
       return null;

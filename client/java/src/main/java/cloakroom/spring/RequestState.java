@@ -1,8 +1,9 @@
 package cloakroom.spring;
 
-import cloakroom.spring.Commands.AuthAge;
 import cloakroom.spring.Stored.Reread;
 import cloakroom.spring.config.PassiveRequests;
+import cloakroom.spring.link.Commands.AuthAge;
+import cloakroom.spring.link.Retries;
 import jakarta.servlet.FilterChain;
 import jakarta.servlet.ServletException;
 import jakarta.servlet.ServletRequest;
@@ -104,8 +105,8 @@ final class RequestState {
   /** Whether the request is marked as passive, and the application has changed nothing so far. */
   boolean isPassive;
 
-  /** The request's latest command that could not reach the server in time, or null. */
-  Retries.Outage outage;
+  /** Keeps the waits of the request's commands from adding up during an outage. */
+  final Retries.Waits waits = new Retries.Waits();
 
   /** The extension that is due for the request's own session, or null. */
   Extension extension;

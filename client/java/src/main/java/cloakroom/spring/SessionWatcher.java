@@ -2,6 +2,8 @@ package cloakroom.spring;
 
 import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
 
+import cloakroom.spring.link.Commands;
+import cloakroom.spring.link.Reply;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;

@@ -2,6 +2,8 @@ package cloakroom.spring;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import cloakroom.spring.link.Commands;
+import cloakroom.spring.link.Reply;
 import jakarta.servlet.http.Cookie;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletRequestWrapper;

@@ -3,6 +3,7 @@ package cloakroom.spring;
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
 import cloakroom.spring.Users.Owner;
+import cloakroom.spring.link.Reply;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;

@@ -2,6 +2,7 @@ package cloakroom.spring;
 
 import cloakroom.spring.Stored.Reread;
 import cloakroom.spring.Users.Owner;
+import cloakroom.spring.link.Commands;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;

@@ -1,13 +1,14 @@
-package cloakroom.spring;
+package cloakroom.spring.link;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import cloakroom.spring.Retries.Effect;
+import cloakroom.spring.link.Retries.Effect;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import org.springframework.core.NestedExceptionUtils;
 import org.springframework.dao.InvalidDataAccessApiUsageException;
@@ -22,7 +23,11 @@ import org.springframework.data.redis.connection.RedisConnectionFactory;
  * <p>{@link Retries} may send a command again after its reply was lost. So each must be idempotent,
  * unless {@link #effectOf} says otherwise.
  */
-record Commands(RedisConnectionFactory factory, String namespace) {
+public record Commands(
+    RedisConnectionFactory factory, String namespace, Supplier<Retries.Waits> waits) {
+  /** The server refuses shorter tokens. */
+  public static final int TOKEN_LENGTH_MIN = 22;
+
   private static final Set<String> READS =
       Set.of("GET", "LOAD", "READ", "LIST", "CHECK", "WHY", "ENDED");
 
@@ -42,38 +47,38 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   private static final int ROUTE_BY_SECOND = 1;
 
   /** Returns the error message of the server or the Redis client. */
-  static String messageOf(RuntimeException error) {
+  public static String messageOf(RuntimeException error) {
     return String.valueOf(NestedExceptionUtils.getMostSpecificCause(error).getMessage());
   }
 
   /** The first word of the message, which is the code of an error reply. */
-  static String codeOf(RuntimeException error) {
+  public static String codeOf(RuntimeException error) {
     return messageOf(error).split(" ", 2)[0];
   }
 
   /** Whether the server lacks a command or an option that this package needs. */
-  static boolean isUnsupported(RuntimeException error) {
+  public static boolean isUnsupported(RuntimeException error) {
     String message = messageOf(error);
     return message.endsWith(UPGRADE_ADVICE) || UNSUPPORTED.matcher(message).lookingAt();
   }
 
   /** Detects Jedis by class name, because it may be missing from the classpath. */
-  static boolean isJedis(RedisConnection connection) {
+  public static boolean isJedis(RedisConnection connection) {
     return connection.getNativeConnection().getClass().getName().contains(".jedis.");
   }
 
   /** Sends a session command whose first argument is a token, and appends the namespace. */
-  Reply onToken(String name, String token, Object... args) {
+  public Reply onToken(String name, String token, Object... args) {
     return send(name, ROUTE_BY_FIRST, List.of(token, Arrays.asList(args), "NS", namespace));
   }
 
   /** Sends a session command on a token, in whichever namespace that is. */
-  Reply onTokenOfAnyNamespace(String name, String token, Object... args) {
+  public Reply onTokenOfAnyNamespace(String name, String token, Object... args) {
     return send(name, ROUTE_BY_FIRST, List.of(token, Arrays.asList(args)));
   }
 
   /** Sends a session command whose first argument is the namespace, routed by {@code key}. */
-  Reply inNamespace(String name, String key, Object... args) {
+  public Reply inNamespace(String name, String key, Object... args) {
     return send(name, ROUTE_BY_SECOND, List.of(namespace, key, Arrays.asList(args)));
   }
 
@@ -82,7 +87,8 @@ record Commands(RedisConnectionFactory factory, String namespace) {
     addFlattened(args, nestedArgs);
     Effect effect = effectOf(name, args);
     try {
-      return new Reply(Retries.run(effect, () -> sendOnce(name, args, keyIndex, effect)));
+      return new Reply(
+          Retries.run(waits.get(), effect, () -> sendOnce(name, args, keyIndex, effect)));
     } catch (RuntimeException error) {
       throw forCaller(DataAccessUtils.translateIfNecessary(error, factory), name, args);
     }
@@ -96,7 +102,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
     return name.equals("REVOKE") && args.get(2).equals("ALL") ? Effect.ONCE : Effect.IDEMPOTENT;
   }
 
-  static byte[] encode(Object arg) {
+  public static byte[] encode(Object arg) {
     return arg instanceof byte[] bytes ? bytes : arg.toString().getBytes(UTF_8);
   }
 
@@ -117,7 +123,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
     String reply = messageOf(error);
     String message = isUnsupported(error) ? reply : reply.split(", with args", 2)[0];
     for (byte[] arg : encodeAll(args)) {
-      if (arg.length >= Records.TOKEN_LENGTH_MIN) {
+      if (arg.length >= TOKEN_LENGTH_MIN) {
         message = message.replace(new String(arg, UTF_8), "(redacted)");
       }
     }
@@ -184,8 +190,8 @@ record Commands(RedisConnectionFactory factory, String namespace) {
    * The value of the option AUTHAGE: how long ago a login began. It becomes text only when its
    * command is sent, so a command that is sent again has the age of that moment.
    */
-  record AuthAge(long beganNanos) {
-    static AuthAge fromNow() {
+  public record AuthAge(long beganNanos) {
+  public   static AuthAge fromNow() {
       return new AuthAge(System.nanoTime());
     }
 
@@ -199,7 +205,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
       return -1;
     }
 
-    long millis() {
+  public   long millis() {
       return TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - beganNanos);
     }
 
@@ -210,7 +216,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   }
 
   /** Whether the server has refused a write because its disk is full. It still accepts logouts. */
-  static boolean isDiskFull(RuntimeException error) {
+  public static boolean isDiskFull(RuntimeException error) {
     return codeOf(error).equals("MISCONF");
   }
 }

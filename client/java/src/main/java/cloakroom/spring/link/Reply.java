@@ -1,4 +1,4 @@
-package cloakroom.spring;
+package cloakroom.spring.link;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
@@ -9,33 +9,33 @@ import java.util.List;
 import java.util.Map;
 
 /** A reply from Lettuce or Jedis, in RESP2 or RESP3: null, bytes, a Long, or a list of these. */
-record Reply(Object value) {
-  boolean isNil() {
+public record Reply(Object value) {
+  public boolean isNil() {
     return value == null;
   }
 
-  byte[] bytes() {
+  public byte[] bytes() {
     return (byte[]) value;
   }
 
-  String text() {
+  public String text() {
     return new String(bytes(), UTF_8);
   }
 
-  long number() {
+  public long number() {
     return (Long) value;
   }
 
-  Instant time() {
+  public Instant time() {
     return Instant.ofEpochMilli(number());
   }
 
-  List<Reply> list() {
+  public List<Reply> list() {
     return ((List<?>) value).stream().map(Reply::new).toList();
   }
 
   /** Converts alternating names and values, or Jedis's list of RESP3 entries, to a map. */
-  Map<String, Reply> map() {
+  public Map<String, Reply> map() {
     Map<String, Reply> map = new HashMap<>();
     for (Iterator<?> items = ((List<?>) value).iterator(); items.hasNext(); ) {
       Object item = items.next();

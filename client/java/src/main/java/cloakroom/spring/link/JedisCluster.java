@@ -1,4 +1,4 @@
-package cloakroom.spring;
+package cloakroom.spring.link;
 
 import java.util.HashSet;
 import java.util.Optional;

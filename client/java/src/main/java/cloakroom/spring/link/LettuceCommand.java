@@ -1,10 +1,10 @@
-package cloakroom.spring;
+package cloakroom.spring.link;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
-import cloakroom.spring.Commands.AuthAge;
-import cloakroom.spring.Retries.Effect;
-import cloakroom.spring.Retries.NotSentException;
+import cloakroom.spring.link.Commands.AuthAge;
+import cloakroom.spring.link.Retries.Effect;
+import cloakroom.spring.link.Retries.NotSentException;
 import io.lettuce.core.RedisCommandInterruptedException;
 import io.lettuce.core.RedisCommandTimeoutException;
 import io.lettuce.core.RedisConnectionException;

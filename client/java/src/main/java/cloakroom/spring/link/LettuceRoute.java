@@ -1,4 +1,4 @@
-package cloakroom.spring;
+package cloakroom.spring.link;
 
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.cluster.RedisClusterClient;

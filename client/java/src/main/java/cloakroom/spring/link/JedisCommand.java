@@ -1,4 +1,4 @@
-package cloakroom.spring;
+package cloakroom.spring.link;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 

@@ -1,4 +1,4 @@
-package cloakroom.spring;
+package cloakroom.spring.link;
 
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -14,7 +14,7 @@ import org.springframework.data.redis.RedisConnectionFailureException;
  * Decides which failed commands are sent again, and for how long. Neither Lettuce nor Jedis resends
  * a session command by itself: see {@link LettuceCommand} and {@link JedisCommand}.
  */
-final class Retries {
+public final class Retries {
   private static final Duration RETRY_FOR = Duration.ofSeconds(3);
   private static final Duration RETRY_AFTER = Duration.ofMillis(50);
 
@@ -24,7 +24,7 @@ final class Retries {
       "redis.clients.jedis.exceptions.JedisConnectionException");
 
   /** What a second run of a command would do. */
-  enum Effect {
+  public enum Effect {
     /** Nothing, at any later time. */
     READ,
     /** The same as the first. */
@@ -59,10 +59,15 @@ final class Retries {
   }
 
   /** A command that a request has given up, because the server could not be reached in time. */
-  record Outage(RuntimeException error, Effect effect, long atNanos) {
+  private record Outage(RuntimeException error, Effect effect, long atNanos) {
     boolean isRecent() {
       return System.nanoTime() - atNanos < RETRY_FOR.toNanos();
     }
+  }
+
+  /** What a request remembers of its earlier commands. */
+  public static final class Waits {
+    private Outage outage;
   }
 
   private Retries() {}
@@ -75,9 +80,8 @@ final class Retries {
    * page, so after a read has been given up, the request's next reads fail at once. Any other
    * command gets one attempt after an outage.
    */
-  static <T> T run(Effect effect, Supplier<T> command) {
-    RequestState requestState = RequestState.current();
-    Outage outage = requestState.outage;
+  public static <T> T run(Waits waits, Effect effect, Supplier<T> command) {
+    Outage outage = waits.outage;
     boolean isInOutage = outage != null && outage.isRecent();
     if (isInOutage && effect == Effect.READ && outage.effect() == Effect.READ) {
       throw new NotSentException(outage.error());
@@ -98,7 +102,7 @@ final class Retries {
         }
         boolean isOutOfTime = System.nanoTime() - beganNanos > RETRY_FOR.toNanos();
         if (isInOutage || isOutOfTime || failure == Failure.TIMEOUT) {
-          requestState.outage = new Outage(error, effect, System.nanoTime());
+          waits.outage = new Outage(error, effect, System.nanoTime());
           throw error;
         }
         LockSupport.parkNanos(RETRY_AFTER.toNanos());

@@ -1,0 +1,2 @@
+/** Sends commands through Lettuce or Jedis, and repeats them during a failover. Not an API. */
+package cloakroom.spring.link;
