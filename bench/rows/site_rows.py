@@ -81,8 +81,8 @@ class Shop:
             direct = cluster.nodes[cluster.primary()].connect()
             direct.call("SESSION.POLICY", "shop", "SET", "quantum-ms", quantum_ms)
         else:
-            site = (ProductionSentinelSite if is_production else SentinelSite)(
-                stack, peer.binary, *FAST, options=NO_TIMED_SNAPSHOTS)
+            kind: type[SentinelSite] = ProductionSentinelSite if is_production else SentinelSite
+            site = kind(stack, peer.binary, *FAST, options=NO_TIMED_SNAPSHOTS)
             running, direct = site.running, site.connect()
         self.client = stack.enter_context(contextlib.closing(direct))
         self.pids = [server.process.pid for server in running if server.process]
