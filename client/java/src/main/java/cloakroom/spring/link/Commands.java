@@ -102,6 +102,7 @@ public record Commands(
     return name.equals("REVOKE") && args.get(2).equals("ALL") ? Effect.ONCE : Effect.IDEMPOTENT;
   }
 
+  /** The bytes that are sent for an argument. */
   public static byte[] encode(Object arg) {
     return arg instanceof byte[] bytes ? bytes : arg.toString().getBytes(UTF_8);
   }
@@ -191,7 +192,8 @@ public record Commands(
    * command is sent, so a command that is sent again has the age of that moment.
    */
   public record AuthAge(long beganNanos) {
-  public   static AuthAge fromNow() {
+    /** The age of a login that begins now. */
+    public static AuthAge fromNow() {
       return new AuthAge(System.nanoTime());
     }
 
@@ -205,7 +207,8 @@ public record Commands(
       return -1;
     }
 
-  public   long millis() {
+    /** The age at this moment. */
+    public long millis() {
       return TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - beganNanos);
     }
 

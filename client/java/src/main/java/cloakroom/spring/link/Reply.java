@@ -14,22 +14,27 @@ public record Reply(Object value) {
     return value == null;
   }
 
+  /** The bytes of a string. */
   public byte[] bytes() {
     return (byte[]) value;
   }
 
+  /** A string, decoded from UTF-8. */
   public String text() {
     return new String(bytes(), UTF_8);
   }
 
+  /** An integer. */
   public long number() {
     return (Long) value;
   }
 
+  /** A time in Unix milliseconds. */
   public Instant time() {
     return Instant.ofEpochMilli(number());
   }
 
+  /** The elements of an array. */
   public List<Reply> list() {
     return ((List<?>) value).stream().map(Reply::new).toList();
   }
