@@ -23,7 +23,7 @@ class StoreException extends \RuntimeException
     public function __construct(string $message, ?\Throwable $previous = null)
     {
         parent::__construct($message, 0, $previous);
-        $this->reason = preg_match('/^(?!SSL )[A-Z]{2,}(?= |$)/', $message, $word) ? $word[0] : '';
+        $this->reason = preg_match('/^(?!SSL |AUTH failed while)[A-Z]{2,}(?= |$)/', $message, $word) ? $word[0] : '';
         // Remove the arguments from all stack traces, including the Redis client's, because they contain session ids.
         for ($error = $this; $error !== null; $error = $error->getPrevious()) {
             $frames = array_map(static fn (array $frame) => array_diff_key($frame, ['args' => 0]), $error->getTrace());

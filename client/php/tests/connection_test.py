@@ -130,6 +130,16 @@ class Repetitions(Pages, TlsCase):
                 try {{ Cloakroom\\Internal\\Connection::to($connect)->call(['GET', 'key']); }}
                 catch (Cloakroom\\StoreException) {{ return $count; }}"""), 1)
 
+    def test_connection_that_is_lost_during_auth_is_retried(self) -> None:
+        self.assertEqual(self.page(f"""$count = 0;
+            $connect = function () use (&$count) {{
+                ++$count > 1 || throw new RedisException('AUTH failed while reconnecting');
+                $redis = new Redis(); $redis->connect('127.0.0.1', {self.place.port});
+                return $redis;
+            }};
+            Cloakroom\\Internal\\Connection::to($connect)->call(['GET', 'key']);
+            return $count;"""), 2)
+
     def test_reply_that_breaks_off_in_the_length_of_a_list_is_not_an_empty_session(self) -> None:
         self.page(self.LOGIN)
         code = f"""require 'Predis/autoload.php';

@@ -249,7 +249,9 @@ TEST(ClusterSimTest, PromotedStandbysKeepWhatTheyReport) {
   const std::optional<uint64_t> one = OneSeed();
   const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
   uint64_t refusals = 0;
-  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(16)); ++seed) {
+  // A refusal is rare, so further seeds run until one has occurred.
+  const auto end = [&] { return SeedCount(refusals > 0 || HasFewSeeds() ? 16 : 100); };
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : end()); ++seed) {
     ClusterSimulation run = SimulateStandbyRegion(seed, trace);
     EXPECT_EQ(run.problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
     EXPECT_TRUE(run.counts["logins kept"] > 0 && run.counts["logouts kept"] > 0) << seed;

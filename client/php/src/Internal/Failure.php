@@ -18,8 +18,11 @@ enum Failure
     /** The client has stopped waiting. The command may have run. */
     case Timeout;
 
-    /** The clients report a wrong name, password or certificate like a lost connection. */
-    private const MISCONFIGURED = '/getaddrinfo|no such file|certificate|WRONGPASS|NOAUTH|AUTH`? failed|`SELECT`/i';
+    /**
+     * The clients report a wrong name, password or certificate like a lost connection. phpredis's
+     * "AUTH failed while reconnecting" is left out, because a connection that closes at once causes it too.
+     */
+    private const MISCONFIGURED = '/getaddrinfo|no such file|certificate|WRONGPASS|NOAUTH|`AUTH` failed|`SELECT`/i';
 
     /** @param bool $hasTimedOut whether the attempt has taken as long as the client waits for a reply */
     public static function of(StoreException $error, bool $hasTimedOut): self

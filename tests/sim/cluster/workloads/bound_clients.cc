@@ -166,8 +166,8 @@ void CheckTimeLimits(World& world) {
                                                             {"SET", "c", "1"}});
       if (world.now_ms() - sent_ms > WithMargin(kClusterDownMs))
         world.Problem("a pipeline at a node that is cut off takes {} ms", world.now_ms() - sent_ms);
-      for (size_t i = 0; i < replies.size(); i += 2)
-        if (replies[i].ok()) world.Problem("a node that is cut off answers for a primary");
+      if (replies.front().ok() || replies.back().ok())
+        world.Problem("a node that is cut off accepts a write");
     });
   if (&lost != &primary)
     LoseReplica(world, elsewhere, id);

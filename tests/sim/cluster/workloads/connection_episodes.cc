@@ -95,7 +95,8 @@ void Subscribe(Episode& episode) {
   for (const char* const text : {"sadd", "hello"}) {
     const size_t count = Occurrences(*received, text);
     if (count == 1) world.Count("messages heard");
-    episode.ExpectUnless((count == 0 && !must_arrive) || episode.MayHaveLostWrites(), count == 1,
+    // Under faults, a message arrives at most once.
+    episode.ExpectUnless(episode.MayHaveLostWrites(), count == 1 || (count == 0 && !must_arrive),
                          "a subscriber hears '{}' {} times", text, count);
   }
 }

@@ -159,9 +159,9 @@ class Device {
     }
     const Words ended =
         HandlesOf(episode_.client.Insist({"SESSION.ENDED", episode_.ns, episode_.user}));
-    episode_.ExpectUnless(ended.empty() && !world_.keeps_history(),
-                          ended == (logout_[0] == "USER.DELETE" ? Words() : Words{handle_}),
-                          "ENDED has {} records after {}", ended.size(), fmt::join(logout_, " "));
+    if (ended.empty() && !world_.keeps_history()) return;  // full memory drops the history
+    episode_.Expect(ended == (logout_[0] == "USER.DELETE" ? Words() : Words{handle_}),
+                    "ENDED has {} records after {}", ended.size(), fmt::join(logout_, " "));
   }
 
   Episode& episode_;
@@ -441,8 +441,12 @@ void SpareTraveller(Episode& episode) {
   }
   const int64_t began_ms = episode.world.now_ms();
   if (!episode.Prepare(commands)) return;
+  // Only a cluster of several shards promises this for an id without a grace period.
+  const auto has_several_shards = [&episode] { return episode.world.topology().shards.size() > 1; };
+  if (!has_several_shards()) return;
   episode.Send(episode.client,
                {"SESSION.REVOKE", episode.ns, episode.user, "ALL", "EXCEPT", ids.front()});
+  if (!has_several_shards()) return;
   constexpr int64_t kTombstoneMs = 50'000;  // with a margin for fast clocks
   if (episode.world.now_ms() - began_ms > kTombstoneMs) return;
   episode.verify = [&episode, ids] {

@@ -11,7 +11,8 @@ namespace {
 
 class ServerFamilyTest : public ::testing::Test {
  protected:
-  Harness h{{RegisterConnection, RegisterServer, RegisterStrings, RegisterTransactions}};
+  Harness h{{RegisterConnection, RegisterScripting, RegisterServer, RegisterStrings,
+             RegisterTransactions}};
 
   /// The value of a field of INFO, or "(none)".
   std::string Info(std::string_view field, std::string_view section = "everything") {
