@@ -452,6 +452,10 @@ bool ClusterNode::BeginIteration() {
   events_.primary_changed(serves);
   if (serves) {
     became_primary_ms_ = shard_->steady();
+    // The time of the last record is too tight, because a slot migration can make a session
+    // appear a little younger.
+    SessionSpace& sessions = shard_->keys().sessions();
+    sessions.set_possible_loss(std::max(sessions.possible_loss(), shard_->now() - 1));
     first_record_ = rpc_->Await(AckLevel::kReplicas);
   }
   return true;
