@@ -225,7 +225,7 @@ bool ClusterMember::ReachesPrimary(ShardId id) const {
 void ClusterMember::FindDetours(const Topology& newest) {
   std::erase_if(detours_, [&newest](const auto& each) { return !newest.FindShard(each.first); });
   // Shorter than the 2 s after which the node is not ready, and clients expect CLUSTERDOWN.
-  constexpr TimeMs kCutOffMs = 1800;
+  constexpr TimeMs kCutOffMs = 1500;
   const auto has_contact = [this](NodeId id) {
     return id == node() || liveness_.SinceContactMs(id).value_or(INT64_MAX) < kCutOffMs;
   };
