@@ -178,6 +178,31 @@ class LogoutFirstImpersonationTest < OwnImpersonationTest
   end
 end
 
+# A site's own code that keeps a signed token in a nested key, and writes it after the login.
+class SignedImpersonationTest < OwnImpersonationTest
+  VERIFIER = ActiveSupport::MessageVerifier.new("only for tests")
+
+  def setup
+    super
+    use_option({ key: %i[support token], id: VERIFIER.method(:verify) })
+  end
+
+  def enter(browser = @laptop, scope = :user, customer = @customer)
+    browser.run do
+      employee = warden.authenticate!(scope: scope)
+      sign_in(customer)
+      (session[:support] ||= {})[:token] = VERIFIER.generate(employee.id)
+    end
+  end
+
+  def leave(browser = @laptop, model = User)
+    browser.run do
+      sign_out(:user) if model != User
+      session[:support]&.delete(:token)&.then { |token| sign_in(model.find(VERIFIER.verify(token))) }
+    end
+  end
+end
+
 # devise_masquerade with its default settings, which needs no option.
 class MasqueradeTest < Minitest::Test
   include DeviseImpersonationCases

@@ -27,7 +27,8 @@ class Site < Rails::Application
       Object.const_set(name, Class.new(ActiveRecord::Base)).devise :database_authenticatable, :recoverable,
                                                                    :rememberable, :timeoutable
     end
-    devise_for :users, :admins
+    Object.const_set(:Member, Class.new(ActiveRecord::Base)).devise :database_authenticatable, :rememberable, :lockable
+    devise_for :users, :admins, :members
     root "application#run"
     get "live", to: "live#run"
   end
@@ -35,11 +36,25 @@ end
 Devise.stretches = 1
 Site.initialize!
 
-%i[users admins].each do |name|
+%i[users admins members].each do |name|
   ActiveRecord::Base.connection.create_table(name) do |table|
     table.string :email, :encrypted_password, :reset_password_token
     table.datetime :remember_created_at, :reset_password_sent_at
+    next unless name == :members
+
+    table.string :session_token, :unlock_token
+    table.datetime :locked_at, :closed_at, :suspended_until
+    table.integer :failed_attempts, :admin_id, default: 0
   end
+end
+
+# A model that overrides Devise's methods, as Devise's manual suggests.
+class Member
+  belongs_to :admin, optional: true
+
+  def active_for_authentication? = super && !closed_at && !suspended_until&.future? && admin&.email != "closed"
+
+  def authenticatable_salt = "#{super}#{session_token}"
 end
 
 # A controller whose action runs a block supplied by the test.

@@ -100,6 +100,43 @@ module FaultCases
     refute_includes assert_raises(Redis::CommandError) { @client.call("NONSENSE") }.message, advice
   end
 
+  # Returns the error behind a proxy that answers session commands with +reply+, or else closes, as twemproxy does.
+  def behind_proxy(reply)
+    proxy = TCPServer.new("127.0.0.1", 0)
+    thread = Thread.new { loop { answer_once(proxy.accept, reply) } }
+    @options[:redis] = Redis.new(host: "127.0.0.1", port: proxy.addr[1])
+    now = 0
+    Cloakroom::Session::AuthAge.stub(:now, -> { now += 1000 }) { assert_raises(Redis::BaseError) { fill_cart } }
+  ensure
+    thread.kill.join
+    proxy.close
+  end
+
+  def answer_once(socket, reply)
+    UNIXSocket.open(Server::PATH) do |server|
+      loop do
+        source = IO.select([socket, server]).dig(0, 0)
+        bytes = source.readpartial(65_536)
+        break if bytes.include?("SESSION.")
+
+        (source == socket ? server : socket).write(bytes)
+      end
+    end
+    socket.write("-#{reply}\r\n") if reply
+    socket.close
+  end
+
+  def test_error_behind_a_redis_proxy_names_that_cause
+    assert_kind_of Redis::BaseConnectionError, (closed = behind_proxy(nil))
+    assert_includes closed.message, "proxy"
+    ["ERR unsupported command 'SESSION.PUT'", "ERR unknown command 'SESSION.PUT'",
+     "ERR unknown command 'SESSION.PUT', with args beginning with: 1"].each do |reply|
+      assert_match(/\AERR .*proxy/, behind_proxy(reply).message)
+    end
+    @options[:redis] = Redis.new(path: "#{Server::PATH}.missing")
+    refute_includes assert_raises(Redis::BaseConnectionError) { fill_cart }.message, "proxy"
+  end
+
   # Error reporters show the output of +inspect+, and so may a NoMethodError.
   def test_inspect_shows_no_token
     log_in

@@ -17,7 +17,9 @@ module ImpersonationCases
   def acting_as(user = "sam") = @client.devices(user).map(&:acting_as)
 
   def test_impersonator_must_be_a_key_of_its_own
-    [5, "", ->(_) {}, :user_id].each do |value|
+    id = ->(value) { value }
+    [5, "", id, :user_id, [], [:by, 5], [:by, id], { key: :by }, { key: :by, id: 5 }, { key: :by, id: id, more: 1 },
+     { key: :user_id, id: id }].each do |value|
       @options.update(user: :user_id, impersonator: value)
       assert_match(/\Aimpersonator must/, assert_raises(ArgumentError) { data }.message)
     end

@@ -81,6 +81,33 @@ module PassiveCases
     assert_match(/sid=/, @sent)
   end
 
+  def test_passive_request_that_changes_the_session_warns_once_and_names_the_key
+    begin_session
+    visit { |session| session.update(seen: { "at" => 1 }, views: 1, cart: 1) }
+    { "seen" => ->(session, _) { session[:seen]["at"] += 1 }, "views" => ->(_, own) { own.increment(:views) },
+      "cart" => ->(session, own) { session.delete(:cart) && own.save } }.each do |key, change|
+      assert_match(/\A.*passive.* key "#{key}", .*\n\z/, warnings { passively(&change) })
+    end
+    assert_equal 1, warnings_of_one_store(%w[a b]).lines.size
+  end
+
+  # Sends a passive request for each of +keys+, which writes that key.
+  def warnings_of_one_store(keys)
+    page = ->(env) { [200, {}, []].tap { env["rack.session"][env["QUERY_STRING"]] = env["cloakroom"].passive! || 1 } }
+    site = Rack::MockRequest.new(store(page))
+    warnings { keys.each { |key| site.get("/?#{key}", @env) } }
+  end
+
+  def test_passive_request_does_not_warn_of_a_login_a_logout_or_the_frameworks_keys
+    steps = [->(session) { session.update(USER => [[7], "salt"], "cart" => 1) }, ->(own) { own[:_csrf_token] = "a" },
+             ->(session) { session.delete(USER) && session[:notice] = 1 }, :destroy.to_proc]
+    assert_empty(warnings { steps.each { |step| passively { |session| step.call(session) } } })
+  end
+
+  def test_mark_after_the_response_says_that_it_is_too_late
+    assert_match(/passive! has no effect/, warnings { visit { |_, cloakroom| cloakroom }.passive! })
+  end
+
   def test_passive_request_migrates_a_session_with_the_time_that_it_had_left
     @options.update(take_over: true, expire_after: 1000)
     @redis.set("rack:session:#{@cookie = SecureRandom.hex(16)}", Marshal.dump(USER => 7), ex: 300)

@@ -42,7 +42,7 @@ class RememberOwnerTest < Minitest::Test
     @admin.update!(password: "a new one")
     assert_equal [false, true], [@laptop.run { admin_signed_in? }, @laptop.restart.in?]
     @user.update!(password: "a new one")
-    assert_equal [false, 1], [phone.in?, handles.size]
+    assert_equal [[], false], [handles, phone.in?]
   end
 
   def test_cookie_that_the_application_deletes_ends_its_copies

@@ -11,6 +11,7 @@ require_relative "grace_cases"
 require_relative "history_cases"
 require_relative "id_cases"
 require_relative "impersonation_cases"
+require_relative "impersonator_option_cases"
 require_relative "late_cases"
 require_relative "lifetime_cases"
 require_relative "login_cases"
@@ -24,20 +25,22 @@ require_relative "scope_cases"
 require_relative "update_cases"
 require_relative "update_race_cases"
 require_relative "user_cases"
+require_relative "account_test"
 require_relative "devise_test"
 require_relative "devise_history_test"
 require_relative "devise_impersonation_test"
 require_relative "devise_passive_test"
 require_relative "cable_test"
+require_relative "next_rails_test"
 require_relative "password_test"
 require_relative "remember_test"
 require_relative "remember_owner_test"
 require_relative "shared_cookie_test"
 
 CASES = [AddressCases, AuthAgeCases, ByIdCases, DataCases, DuplicateLoginCases, FaultCases, GraceCases,
-         HistoryCases, IdCases, ImpersonationCases, LateCases, LifetimeCases, LoginCases, LogoutCases, MigrationCases,
-         NestingCases, PassiveCases, ReadCases, ResponseCases, ScopeCases, UpdateCases, UpdateRaceCases,
-         UserCases].freeze
+         HistoryCases, IdCases, ImpersonationCases, ImpersonatorOptionCases, LateCases, LifetimeCases, LoginCases,
+         LogoutCases, MigrationCases, NestingCases, PassiveCases, ReadCases, ResponseCases, ScopeCases, UpdateCases,
+         UpdateRaceCases, UserCases].freeze
 
 # Runs the shared cases against the Rack store.
 class RackTest < Minitest::Test
@@ -96,17 +99,16 @@ class RailsTest < Minitest::Test
   def test_commit_session_works_for_a_request_that_bypassed_the_middleware
     request = request_for(Rack::MockRequest.env_for("/", "HTTP_COOKIE" => "sid=#{fill_cart}"))
     store = middleware(nil)
-    ActionDispatch::Request::Session.create(store, request, {})[:cart] += 1
+    store.class::SessionHash.superclass.create(store, request, {})[:cart] += 1
     store.commit_session(request, ActionDispatch::Response.new)
     assert_equal({ "cart" => 2 }, data)
   end
 
   def test_a_removed_name_in_rescue_responses_names_its_successor
-    statuses = ActionDispatch::ExceptionWrapper.rescue_responses
-    statuses["Cloakroom::Session::LimitReached"] = :too_many_requests
-    assert_match(/SessionLimit/, assert_raises(ArgumentError) { middleware(nil) }.message)
-  ensure
-    statuses.delete("Cloakroom::Session::LimitReached")
+    statuses = { "Cloakroom::Session::LimitReached" => :too_many_requests }
+    ActionDispatch::ExceptionWrapper.stub(:rescue_responses, statuses) do
+      assert_match(/SessionLimit/, assert_raises(ArgumentError) { middleware(nil) }.message)
+    end
   end
 
   def middleware(app) = ActionDispatch::Session::CloakroomStore.new(app, @options)

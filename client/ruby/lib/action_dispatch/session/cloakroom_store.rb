@@ -10,8 +10,12 @@ module ActionDispatch
     class CloakroomStore < AbstractSecureStore
       include Cloakroom::Session::Middleware
 
+      # Rails 8.2 has renamed the class.
+      RailsSession = defined?(Http::Session) ? Http::Session : Request::Session
+      private_constant :RailsSession
+
       # The class of request.session.
-      class SessionHash < Request::Session
+      class SessionHash < RailsSession
         include Cloakroom::Session::SessionHooks
 
         # Hides the session id, which Rails would otherwise show, even in a NoMethodError's message.
@@ -19,7 +23,7 @@ module ActionDispatch
       end
 
       # The class of request.session_options, through which Rails also exposes the session id.
-      class Options < Request::Session::Options
+      class Options < RailsSession::Options
         include Cloakroom::Session::OptionHooks
 
         def [](name) = name == :id ? id(nil) : super
@@ -35,10 +39,12 @@ module ActionDispatch
       end
 
       def initialize(app, options = {})
-        register_statuses(ExceptionWrapper.rescue_responses)
+        ExceptionWrapper.rescue_responses = with_statuses(ExceptionWrapper.rescue_responses)
         @devise = defined?(::Devise)
         require "cloakroom/session/adapter/remember_me" if @devise
         super
+        # Devise uses the store that Rails creates while the application starts.
+        Cloakroom::Session::DeviseAccounts.watch(@config.client) if @devise && Rails.application&.initialized? == false
       end
 
       def delete_session(request, id, options)
@@ -57,16 +63,16 @@ module ActionDispatch
 
       private
 
-      # Rails matches errors by name, so it would ignore an entry for a name that no longer exists.
-      def register_statuses(statuses)
+      # Returns a copy of +statuses+, which Rails 8.2 freezes, with the store's errors. Rails matches errors by name, so
+      # it would ignore an entry for a name that no longer exists.
+      def with_statuses(statuses)
         { "LimitReached" => "SessionLimit", "Gone" => "NoSession" }.each do |removed, successor|
           next unless statuses.key?("Cloakroom::Session::#{removed}")
 
           raise ArgumentError, "rescue_responses: Cloakroom::Session::#{removed} is now named #{successor}"
         end
-        %w[SessionLimit Blocked NoSession Replaced].map { |name| "Cloakroom::Session::#{name}" }.each do |name|
-          statuses[name] = :conflict unless statuses.key?(name)
-        end
+        defaults = %w[SessionLimit Blocked NoSession Replaced].to_h { ["Cloakroom::Session::#{_1}", :conflict] }
+        statuses.merge(defaults) { |_, chosen, _| chosen }
       end
 
       # The request's RememberMe, or nil without Devise.

@@ -12,29 +12,32 @@ module Cloakroom
         cloakroom_state.watcher.touch(@cloakroom_watch)
       end
 
-      private
-
-      def cloakroom_state = env[RequestState::KEY]
-
       # Starts watching the session when the socket opens, using the same read that gives the application its user.
+      # From Rails 8.2 on, another object calls this method and #handle_close, so both are public.
       def handle_open
         start_watch { |watcher, on_end| watch_handshake_session(watcher, on_end) }
-        return unwatch_session unless websocket.alive?
+        return unwatch_session if @cloakroom_closed
 
         super
       end
+
+      # This may run while another thread is still in #handle_open.
+      def handle_close
+        @cloakroom_closed = true
+        unwatch_session
+        super
+      end
+
+      private
+
+      def cloakroom_state = env[RequestState::KEY]
 
       # Watches the device of a remember cookie, if Devise accepted such a cookie during +connect+.
       def send_welcome_message
         device = env[RememberMe::KEY]&.device if defined?(Session::RememberMe) && !@cloakroom_watch
         start_watch { |watcher, on_end| watcher.watch_device(*device, &on_end) } if device
-        return unwatch_session unless websocket.alive?
+        return unwatch_session if @cloakroom_closed
 
-        super
-      end
-
-      def handle_close
-        unwatch_session
         super
       end
 
@@ -42,11 +45,15 @@ module Cloakroom
       def start_watch
         raise "Action Cable must run behind the session middleware" unless cloakroom_state
 
-        on_end = ->(reason) { close(reason: reason, reconnect: reason != "ended") }
-        @cloakroom_watch = yield(cloakroom_state.watcher, on_end)
+        @cloakroom_watch = yield(cloakroom_state.watcher, method(:close_for_session))
       rescue StandardError => e
         logger.error("cloakroom: cannot watch the session: #{e.message}")
-        close(reason: "unavailable", reconnect: true)
+        close_for_session("unavailable")
+      end
+
+      def close_for_session(reason)
+        @cloakroom_closed = true
+        close(reason: reason, reconnect: reason != "ended")
       end
 
       # If the handshake has left the browser just before a new cookie arrived, the socket reconnects with that cookie.

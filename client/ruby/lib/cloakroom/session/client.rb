@@ -115,6 +115,17 @@ module Cloakroom
         owned + shared
       end
 
+      # Ends the logins that the framework no longer accepts. Unlike #end_all_devices, this leaves a session that
+      # another scope's user owns, and only removes the +keys+ of the user's scope from it.
+      def end_logins(user, keys, reason, keep_current:)
+        kept = listener&.handle if keep_current
+        revoke(user, ["ALL", *except_option(nil, kept)], reason, nil)
+        listener&.logins_ended(user, keep_current)
+        removal = Update.new(self, user, {}, keys)
+        removal.run_in_shared_sessions(kept)
+        listener&.all_updated(removal) unless keep_current
+      end
+
       # Sets and removes keys in all of a user's sessions, and returns how many sessions have the change.
       def update_all_devices(user, set: {}, remove: [])
         update = Update.new(self, Users.name_of(user), set, remove)

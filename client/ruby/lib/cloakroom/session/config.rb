@@ -63,10 +63,11 @@ module Cloakroom
         browser.warn("a session may end before its cookie: #{e.message}")
       end
 
-      def warn_once(text, browser)
-        return if @warnings.key?(text)
+      # Logs only the first warning of each +topic+.
+      def warn_once(text, browser, topic = text)
+        return if @warnings.key?(topic)
 
-        @warnings[text] = true
+        @warnings[topic] = true
         browser.warn(text)
       end
 

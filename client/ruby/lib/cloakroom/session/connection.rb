@@ -39,13 +39,18 @@ module Cloakroom
                        'call env["cloakroom"].begin_login after it'
       CLUSTER_ADVICE = "cloakroom: a cluster-aware client may send a write twice, or stay with a silent primary. " \
                        "Connect an ordinary Redis to the port of any node, or to a load balancer"
+      PROXY_ADVICE = "A proxy that passes only Redis's commands, such as twemproxy, cannot serve this store"
+      # How the clients report a connection that the other side has accepted, and then closed.
+      CLOSED = /EOFError|end of file|ECONNRESET|reset by peer/i
+      # A proxy's reply to an unknown command. Cloakroom's ends with at most "(redacted)" and the client's URL.
+      FROM_OTHER = /\A(?:ERR )?un(?:known|supported) command(?!.*beginning with: ?(?: \(\S+\))*\z)/i
       # Unlike Cloakroom, Redis quotes the arguments of an unknown session command, if it mentions them at all.
       FROM_REDIS = /\AERR unknown command .SESSION\.\w+['`](?!, with args beginning with:(?! ['`]))/i
       # The errors of a server, or of a cluster with a node, that lacks a command or option of version 0.7.0.
       UNSUPPORTED = /ERR unknown (?:command|option)|arguments for 'session\.forget|0\.[2-7]\.0 on all nodes/i
       REFUSAL = /\A(?:SESSLIMIT|BLOCKED|REVOKED|QUOTA|OOM|MISCONF)\b/
       private_constant :ERRORS, :TRYAGAIN_PAUSES, :UNCERTAIN, :TOKEN_BYTES_MIN, :REVOKED_ADVICE, :CLUSTER_ADVICE,
-                       :FROM_REDIS, :UNSUPPORTED, :REFUSAL
+                       :PROXY_ADVICE, :CLOSED, :FROM_OTHER, :FROM_REDIS, :UNSUPPORTED, :REFUSAL
 
       # Whether +error+ says that the account lacks the command.
       def self.forbidden?(error) = error.message.start_with?("NOPERM")
@@ -133,7 +138,7 @@ module Cloakroom
         @outage.record_reply
         result
       rescue Redis::BaseError => e
-        raise unless error_reply?(e)
+        raise_with_proxy_advice(e, bytes) unless error_reply?(e)
 
         reply = e.message.b
         code = reply[/\A\w+/]
@@ -166,16 +171,27 @@ module Cloakroom
         end
       end
 
+      def session_command?(args) = args.first.match?(/\ASESSION\./i)
+
+      # twemproxy answers a command that it does not know by closing the connection.
+      def raise_with_proxy_advice(error, args)
+        raise error unless session_command?(args) && CLOSED.match?(error.message.b)
+
+        raise error.exception("#{error.message}. #{PROXY_ADVICE}"), cause: error.cause
+      end
+
       # Says so if the server is the wrong one.
       def explained(reply, args)
         if FROM_REDIS.match?(reply)
           return "ERR this is not a Cloakroom server: it has no #{args.first}. " \
-                 "Connect the session store to cloakroom-server instead of Redis or Valkey"
+                 "Connect the session store to cloakroom-server instead of Redis or Valkey. #{PROXY_ADVICE}"
         end
 
         message = without_tokens(reply, args)
-        is_unsupported = args.first.match?(/\ASESSION\./i) && UNSUPPORTED.match?(reply)
-        is_unsupported ? "#{message}. This needs Cloakroom 0.7.0 or later on all nodes" : message
+        return message unless session_command?(args)
+
+        message += ". This needs Cloakroom 0.7.0 or later on all nodes" if UNSUPPORTED.match?(reply)
+        FROM_OTHER.match?(reply) ? "#{message}. #{PROXY_ADVICE}" : message
       end
 
       def without_tokens(reply, args)

@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative "impersonator_option"
+
 module Cloakroom
   module Session
     # The session keys that are an employee's way back from an impersonation: that of the option +impersonator+, those
@@ -12,27 +14,42 @@ module Cloakroom
       # The employee's WardenUser as an array, by which the store notices that his password has changed.
       EMPLOYEE = "cloakroom.impersonator"
 
-      # The key of the option +impersonator+, or nil.
+      # The ImpersonatorOption, or nil.
       attr_reader :option
 
       def initialize(option, users)
-        unless option.nil? || ((option in String | Symbol) && !option.empty?)
-          raise ArgumentError, "impersonator must be the name of a session key, not #{option.inspect}"
-        end
-
-        @option = option&.to_s
-        raise ArgumentError, "impersonator must not be the user's key" if @option && users.key?(@option)
+        @option = ImpersonatorOption.new(option) unless option.nil?
+        @flat_key = @option.key if @option && !@option.nested?
+        raise ArgumentError, "impersonator must not be the user's key" if @flat_key && users.key?(@flat_key)
       end
 
-      # Whether the application writes +key+ to say that an impersonation begins.
-      def marker?(key) = [@option, MASQUERADE].include?(key)
+      # Whether the application assigns +key+ to say that an impersonation begins.
+      def marker?(key) = [@flat_key, MASQUERADE].include?(key)
 
-      # Whether +data+ have such a key.
-      def marked?(data) = (@option && data[@option]) || data[MASQUERADE]
+      # Whether +data+ have such a key, or the nested one.
+      def marked?(data) = @option&.value(data) || data[MASQUERADE]
 
-      def key?(key) = key == @option || key == EMPLOYEE || key.start_with?(MASQUERADE_PREFIX)
+      # Whether the request with these Edits has written one. The store sees no assignment inside a value, so a nested
+      # key counts if it has changed.
+      def written?(data, edits)
+        return true if edits.written.any? { |key| marker?(key) && data[key] }
 
-      def strip(data) = data.reject { |key, _| key?(key) }
+        value = @option.value(data) if @option&.nested?
+        value && value != @option.value(edits.before)
+      end
+
+      # Returns +data+ in a form that keeps the nested key's value when the application changes it in place.
+      def snapshot(data) = @option&.nested? ? @option.with(data, @option.value(data)) : data
+
+      # Whether +key+ holds nothing but the way back.
+      def key?(key) = key == @flat_key || key == EMPLOYEE || key.start_with?(MASQUERADE_PREFIX)
+
+      # Whether +key+ holds any part of the way back.
+      def holds_any?(key) = key?(key) || key == @option&.key
+
+      def without_option(data) = @option&.value(data).nil? ? data : @option.with(data, nil)
+
+      def strip(data) = without_option(data).reject { |key, _| key?(key) }
     end
   end
 end

@@ -26,7 +26,7 @@ module Cloakroom
       def run
         check_keys
         own = targets_of(user)
-        shared = ScopeIndex.new(@client).find(user).flat_map { |owner, handles| targets_of(owner, handles) }
+        shared = shared_targets
         check_sessions(own + shared)
         count = store_in_all(own, shared)
         (own + shared).each { |target| reveal_to_replaced_ids(target) }
@@ -36,6 +36,14 @@ module Cloakroom
 
         advice = "For update_all_devices, grant the account +session.list +session.read +session.update"
         raise e.exception("#{e.message}. #{advice}"), cause: nil
+      end
+
+      # Applies the update, without any checks, to the sessions that have the user in a second scope, except for the one
+      # with the handle +except+.
+      def run_in_shared_sessions(except)
+        targets = shared_targets.reject { |target| target.handle == except }
+        store_in_each(targets)
+        targets.each { |target| reveal_to_replaced_ids(target) }
       end
 
       # The keys that the update sets or removes.
@@ -68,6 +76,8 @@ module Cloakroom
         metas.map { |handle, meta| Target.new(owner, handle, Meta.acting_as(meta)) }
       end
 
+      def shared_targets = ScopeIndex.new(@client).find(user).flat_map { |owner, handles| targets_of(owner, handles) }
+
       # The new values, decoded as a request will load them.
       def values = @client.codec.load(@fields)
 
@@ -75,7 +85,7 @@ module Cloakroom
         raise ArgumentError, "update_all_devices needs a key to set or to remove" if keys.empty?
 
         refuse(keys & [Lifetime::FIELD], "it belongs to the store")
-        refuse(keys.select { |key| @users.impersonation_keys.key?(key) }, "it names the session's impersonator")
+        refuse(keys.select { |key| @users.impersonation_keys.holds_any?(key) }, "it names the session's impersonator")
         refuse(@fields.keys & @removed, "it is both set and removed")
         refuse(keys.select { |key| @users.key?(key) || names_user?(values.slice(key)) })
       end

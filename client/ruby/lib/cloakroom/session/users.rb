@@ -54,6 +54,8 @@ module Cloakroom
       # Returns the first of the users +names+ who has the id +value+, in any scope.
       def find(value, names)
         wanted = id(value)
+        return if wanted.empty?
+
         names.find { |name| name == wanted || (scopes? && name.partition(":").last == wanted) }
       end
 
@@ -65,8 +67,7 @@ module Cloakroom
 
       # Returns the session data without the keys that identify a user, or lead back to an impersonator.
       def strip(data)
-        marker = impersonation_keys.option
-        return data.key?(marker) ? data.except(marker) : data if names(data).empty?
+        return impersonation_keys.without_option(data) if names(data).empty?
 
         rest = impersonation_keys.strip(data).select { |key, value| names(key => value).empty? }
         names(rest).empty? ? rest : {}

@@ -50,11 +50,21 @@ module Cloakroom
       def bookkeeping_only?(data)
         return false if @changed || !core.untouched? || asks_for_cookie?
 
-        stored = core.data
-        ignored = bookkeeping_keys(data, stored)
-        codec = @state.codec
-        fields = codec.dump(without_last_request(stored).except(*ignored))
-        codec.dump(without_last_request(data).except(*ignored), fields) == fields
+        changed_keys(data).empty?
+      end
+
+      # Warns if the application has changed the +data+ that a passive request saves, except in a login or logout.
+      def warn_of_changes(data)
+        return if login_or_logout?(data)
+
+        warn_of_keys(changed_keys(data) - RequestApi::HOUSEKEEPING)
+      end
+
+      def warn_of_keys(keys)
+        return if keys.empty?
+
+        @state.warn_once("a passive request has changed the session key #{keys.map(&:inspect).join(", ")}, so it " \
+                         "counts as activity and keeps the session alive", :passive_change)
       end
 
       # The seconds until the session, its cookie or Devise's timeout ends, or nil. An ordinary request will extend
@@ -77,6 +87,19 @@ module Cloakroom
 
       def extend_session(connection)
         @record.extend_idle_timeout(connection) if active? && core.record.equal?(@record) && !@record.written?
+      end
+
+      def changed_keys(data)
+        stored = core.data
+        ignored = bookkeeping_keys(data, stored)
+        before = @state.codec.dump(without_last_request(stored).except(*ignored))
+        after = @state.codec.dump(without_last_request(data).except(*ignored), before)
+        (before.keys | after.keys).reject { |key| before[key] == after[key] }
+      end
+
+      def login_or_logout?(data)
+        logins = @state.logins
+        core.was_reset? || logins.login_made?(data) || @state.users.names(data) != logins.edits.users_before
       end
 
       def asks_for_cookie?

@@ -19,9 +19,12 @@ module Cloakroom
         core.record.token if core.id?(id)
       end
 
+      # The handle of this request's session, if that has a user.
+      def handle = (core.record.handle if core.user)
+
       # Returns the handle for +id+, if +id+ refers to this request's session and that has a user.
       def handle_of(id)
-        core.record.handle if core.id?(id) && core.user
+        handle if core.id?(id)
       end
 
       # The reason for a call that ends the sessions of +user+ and names none, or nil for the call's own.
@@ -38,6 +41,12 @@ module Cloakroom
 
         is_kept = except && core.id?(except)
         @state.discard unless is_kept
+      end
+
+      # Follows Client#end_logins.
+      def logins_ended(user, keeps_current)
+        credentials.record_own_revocation(user)
+        @state.discard if !keeps_current && @state.opened? && core.user == user
       end
 
       # Applies update_all_devices to the request's own session. An unopened session loads the change later.

@@ -23,6 +23,7 @@ module Cloakroom
         @logins = state.logins
         @users = state.users
         @keys = @users.impersonation_keys
+        @employee_ids = Hash.new { |ids, value| ids[value] = employee_id(value) }
       end
 
       # Records that the user whom the request signs in next is a customer, although there may be no marker.
@@ -87,12 +88,24 @@ module Cloakroom
 
       def password_login?(arrivals) = (arrivals & @logins.credentials.passwords).any?
 
-      def marker_written?(data) = edits.written.any? { |key| @keys.marker?(key) && data[key] }
+      def marker_written?(data) = @keys.written?(data, edits)
 
-      def own_marker?(data) = @keys.option && data[@keys.option]
+      def own_marker?(data) = @keys.option&.value(data)
 
       # The one of the users +names+ whom the key of the option +impersonator+ names, or nil.
-      def marked_user(data, names) = (@users.find(data[@keys.option], names) if own_marker?(data))
+      def marked_user(data, names)
+        value = @keys.option&.value(data)
+        id = @employee_ids[value] if value
+        @users.find(id, names) if id
+      end
+
+      # If the option's function fails, as for an expired token, the key names nobody, and a logout still works.
+      def employee_id(value)
+        @keys.option.id(value)
+      rescue StandardError => e
+        @state.browser.warn("the function of the option impersonator has raised #{e.class}")
+        nil
+      end
 
       # An earlier request may have written the marker.
       def entering?(data, arrivals)
@@ -156,9 +169,16 @@ module Cloakroom
         before = edits.before
         employee = @users.warden_user(data, roles.employee) || @users.warden_user(before, roles.employee)
         kept = { ImpersonationKeys::EMPLOYEE => employee&.to_a || before[ImpersonationKeys::EMPLOYEE] }
-        # In a nested impersonation, the application may have written the previous customer.
-        kept[@keys.option] = before[@keys.option] if core.acting_as && own_marker?(data)
-        data.merge(kept.compact)
+        with_first_employee(data.merge(kept.compact), roles.employee)
+      end
+
+      # In a nested impersonation, the application may have written the previous customer.
+      def with_first_employee(data, employee)
+        return data unless core.acting_as && own_marker?(data) && own_marker?(edits.before)
+        return data if !marker_written?(data) || marked_user(data, [employee])
+
+        announce # A nested key no longer counts as written once it has its old value.
+        @keys.option.with(data, @keys.option.value(edits.before))
       end
 
       # Outside an impersonation, a marker stays until another user logs in, or the last one logs out.

@@ -35,7 +35,7 @@ module Cloakroom
 
       # Makes +data+ the baseline for detecting changes.
       def record_stored(data)
-        @baseline = data
+        @baseline = @users.impersonation_keys.snapshot(data)
         @edits = nil
         @automatic_logins = nil
         @impersonation&.reset
@@ -50,7 +50,8 @@ module Cloakroom
       def record_loaded(data)
         record_stored(data)
         edits
-        impersonation if @users.impersonation_keys.marked?(data)
+        keys = @users.impersonation_keys
+        impersonation if keys.marked?(data) || keys.option&.nested?
       end
 
       def edits

@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative "devise/account_change"
+require_relative "devise/accounts"
 require_relative "devise/cookie_links"
 require_relative "devise/cookie_logins"
 require_relative "devise/hooks"

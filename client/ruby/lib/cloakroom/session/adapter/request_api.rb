@@ -21,7 +21,6 @@ module Cloakroom
       KEY = "cloakroom"
       # What Rack and Rails keep for any visitor.
       HOUSEKEEPING = %w[session_id _csrf_token csrf].freeze
-      private_constant :HOUSEKEEPING
 
       def initialize(state)
         super(KEY)
@@ -80,6 +79,7 @@ module Cloakroom
         @state.synchronize do
           session = @state.contents.session
           total = increment_on_server(key.to_s, step)
+          @state.activity.warn_of_keys([key.to_s]) if total && passive?
           session[key] = total || (session[key].to_i + step)
         end
       end
@@ -99,6 +99,7 @@ module Cloakroom
 
       # Makes this request no activity: it extends neither the session nor its cookie, unless it changes the session.
       def passive!
+        @state.warn_once("passive! has no effect once the response is sent") if !passive? && @state.sent?
         @state.browser.mark_passive
         nil
       end

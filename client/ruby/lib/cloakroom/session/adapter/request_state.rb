@@ -39,7 +39,7 @@ module Cloakroom
 
       def synchronize(&block) = @lock.synchronize(&block)
 
-      def warn_once(text) = @config.warn_once(text, browser)
+      def warn_once(text, topic = text) = @config.warn_once(text, browser, topic)
 
       # The settings of a session that this browser begins.
       def default_settings = SessionSettings.new(@config, browser)
@@ -172,6 +172,7 @@ module Cloakroom
           logins.prepare_save(data, keep_empty: @id_was_seen)
           raise NoCookie if !cookie_possible? && core.needs_cookie?(data)
 
+          activity.warn_of_changes(data) if browser.passive?
           core.save(data)
         rescue SessionLimit, Blocked, NoSession, NoCookie => e
           FailedSave.new(self, e, data).outside_commit
@@ -202,6 +203,7 @@ module Cloakroom
         Invariant.check(committing?, "only the commit writes the session for a response")
         @written = data
         logins.prepare_save(data, keep_empty: @id_was_seen)
+        activity.warn_of_changes(data) if browser.passive?
         return write_without_cookie(data) if response.over?
         return write_deferred(data) if contents.options[:defer]
 
