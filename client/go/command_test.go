@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"math"
 	"net"
 	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	cloakroom "cloakroom.example/cloakroom.git/client/go"
 	"github.com/redis/go-redis/v9"
@@ -165,10 +168,52 @@ func TestUnsupportedCommandNamesTheVersionAndIsNotRepeated(t *testing.T) {
 	}
 }
 
-func TestRedisIsToldFromCloakroom(t *testing.T) {
-	f := &faults{reply: "-ERR unknown command 'SESSION.LIST', with args beginning with: 'shop' 'ana' \r\n"}
-	_, err := start(t, cloakroom.Options{}).behind(f, "single").Devices(t.Context(), "ana")
-	equal(t, fmt.Sprint(err), "cloakroom: ERR SESSION.LIST is unknown: this is not a Cloakroom server")
+const proxyHint = ". A proxy that passes only Redis's commands, such as twemproxy, cannot serve this store"
+
+func TestRedisAndItsProxiesAreToldFromCloakroom(t *testing.T) {
+	direct := start(t, cloakroom.Options{})
+	for _, reply := range []string{
+		"ERR unknown command 'SESSION.LIST', with args beginning with: 'shop' 'ana' ",
+		"unsupported command 'session.list'",
+		"ERR Unsupported command",
+	} {
+		_, err := direct.behind(&faults{reply: "-" + reply + "\r\n"}, "single").Devices(t.Context(), "ana")
+		equal(t, fmt.Sprint(err), "cloakroom: ERR SESSION.LIST is unknown: this is not a Cloakroom server"+proxyHint)
+	}
+}
+
+// twemproxy closes the connection when it reads a command that it does not know.
+func TestOnlyAConnectionThatClosesWithoutAReplyHintsAtAProxy(t *testing.T) {
+	for name, peer := range map[string]func(net.Conn){
+		"closing": func(conn net.Conn) { conn.Read(make([]byte, 4096)); conn.Close() },
+		"silent":  func(conn net.Conn) { io.Copy(io.Discard, conn) },
+		"refused": nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			listener, err := net.Listen("tcp", "127.0.0.1:0")
+			equal(t, err, nil)
+			defer listener.Close()
+			go func() {
+				for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+					go peer(conn)
+				}
+			}()
+			options := &redis.Options{Addr: listener.Addr().String(), DialerRetries: 1}
+			switch name {
+			case "silent":
+				options.ReadTimeout = 50 * time.Millisecond
+			case "refused":
+				f := &faults{}
+				f.refusedDials.Store(math.MaxInt64)
+				options.Dialer = f.dial
+			}
+			client := redis.NewClient(options)
+			defer client.Close()
+			_, err = cloakroom.New(client, cloakroom.Options{Namespace: "shop"}).EndAllDevices(t.Context(), "ana")
+			equal(t, []bool{err != nil, strings.HasSuffix(fmt.Sprint(err), proxyHint)}, []bool{true, name == "closing"})
+		})
+	}
 }
 
 func TestLoginNeedsAServerWithExplainButNoPermissionForIt(t *testing.T) {

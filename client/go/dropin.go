@@ -19,13 +19,19 @@ type DropInOptions struct {
 	// UserID returns the id in any other value of UserKey, such as a struct or a UUID.
 	UserID func(value any) string
 	// ImpersonatorKey names the value that tells who acts as that user, as after "log in as". The
-	// session then stays his device. It is an id, or has the type of UserKey's value.
+	// session then stays his device. It is an id, or has the type of UserKey's value, unless
+	// ImpersonatorID is set.
 	ImpersonatorKey string
+	// ImpersonatorID returns the id in any other value of ImpersonatorKey, such as a signed token. It
+	// is not called for a zero value, nor for the value of a running impersonation. An error or a
+	// panic fails the save. So does "", if the save passes the session to another user.
+	ImpersonatorID func(value any) (string, error)
 	// LabelKey names a string, such as an email, by which the console shows and finds the user. It is
 	// read when a login is saved.
 	LabelKey string
 	// Passive selects the requests that are no activity, such as polling. Their saves neither extend
-	// the session nor set its cookie, unless they change a value.
+	// the session nor set its cookie, unless they change a value. The first such change is logged. It
+	// is called before the request is routed.
 	Passive func(*http.Request) bool
 
 	Namespace string                                // required
@@ -80,6 +86,9 @@ func (o *DropInOptions) mustBeValid() {
 	}
 	if o.UserKey != "" && o.ImpersonatorKey == o.UserKey {
 		panic("cloakroom: the option ImpersonatorKey must differ from UserKey")
+	}
+	if o.ImpersonatorID != nil && o.ImpersonatorKey == "" {
+		panic("cloakroom: the option ImpersonatorID needs ImpersonatorKey")
 	}
 }
 
@@ -141,15 +150,21 @@ func (d *DropIn[K]) Save(ctx context.Context, id string, fields Fields, ttl time
 	if !hasBegun {
 		// What the caller has read is unknown. Comparing its fields with those that are stored now
 		// makes the save replace them all.
-		d.beginWarning.Do(func() {
-			slog.Warn("cloakroom: a session was saved outside of the store's middleware and of its Begin. " +
-				"Such a save can overwrite concurrent changes, and undo a logout")
-		})
+		d.beginWarning.Do(d.warnOfMissingBegin)
 		if _, err := request.load(ctx, id); err != nil {
 			return err
 		}
 	}
 	return request.noteRefusal(request.save(ctx, id, fields, ttl))
+}
+
+func (d *DropIn[K]) warnOfMissingBegin() {
+	warning := "cloakroom: a session was saved outside of the store's middleware and of its Begin. " +
+		"Such a save can overwrite concurrent changes, and undo a logout"
+	if d.passive != nil {
+		warning += ". It also ignores the option Passive"
+	}
+	slog.Warn(warning)
 }
 
 // Destroy ends a session.

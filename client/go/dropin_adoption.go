@@ -12,7 +12,7 @@ import (
 // began. After any other refusal, the session goes on anonymously, and its next request tries again.
 func (r *dropInRequest[K]) adopt(ctx context.Context, session storedSession) (storedSession, error) {
 	d := r.store
-	user, actingAs, err := d.identify(session.fields)
+	user, actingAs, err := r.identify(session.fields)
 	if err != nil || user == "" {
 		return session, nil // A save will report the error.
 	}

@@ -9,6 +9,7 @@ package cloakroom
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 )
 
@@ -16,12 +17,13 @@ var errForeignImpersonator = errors.New("cloakroom: the value of ImpersonatorKey
 	"who was logged in when the request began")
 
 // identify returns whose session has these fields, and as whom he acts, if anybody.
-func (d *DropIn[K]) identify(fields Fields) (owner, actingAs string, err error) {
+func (r *dropInRequest[K]) identify(fields Fields) (owner, actingAs string, err error) {
+	d := r.store
 	user, err := d.UserOf(fields)
 	if err != nil || user == "" || !d.hasImpersonatorKey(fields) {
 		return user, "", err
 	}
-	impersonator, err := d.impersonatorOf(fields)
+	impersonator, err := r.impersonatorOf(fields)
 	if err != nil || impersonator == "" || impersonator == user {
 		return user, "", err
 	}
@@ -33,19 +35,60 @@ func (d *DropIn[K]) hasImpersonatorKey(fields Fields) bool {
 	return key != "" && fields[key] != ""
 }
 
-// impersonatorOf returns whom ImpersonatorKey names, or "". Its value is an id, or has the same type
-// as that of UserKey.
-func (d *DropIn[K]) impersonatorOf(fields Fields) (string, error) {
+// impersonatorOf returns whom ImpersonatorKey names, or "". Without ImpersonatorID, its value is an
+// id, or has the same type as that of UserKey.
+func (r *dropInRequest[K]) impersonatorOf(fields Fields) (string, error) {
+	d := r.store
 	key := d.options.ImpersonatorKey
 	value, err := d.valueOf(fields, key)
 	if value == nil {
 		return "", err
+	}
+	if d.options.ImpersonatorID != nil {
+		return r.convertImpersonator(fields[key], value)
 	}
 	user, _ := d.valueOf(fields, d.options.UserKey)
 	if d.options.UserID != nil && reflect.TypeOf(value) == reflect.TypeOf(user) {
 		return d.options.UserID(value), nil
 	}
 	return exactUserID(value, fields[key])
+}
+
+// convertImpersonator asks ImpersonatorID whom the value of a field names. A running impersonation
+// keeps its owner without that, since a token that has expired must not make it the customer's login.
+func (r *dropInRequest[K]) convertImpersonator(field string, value any) (id string, err error) {
+	d := r.store
+	key := d.options.ImpersonatorKey
+	if reflect.ValueOf(value).IsZero() {
+		return "", nil
+	}
+	running := r.find(func(session *storedSession) bool {
+		return session.isImpersonated() && d.isSameValue(key, session.fields[key], field)
+	})
+	if running != nil {
+		return running.user, nil
+	}
+	defer func() {
+		if cause := recover(); cause != nil {
+			id, err = "", fmt.Errorf("cloakroom: the option ImpersonatorID has panicked: %v", cause)
+		}
+	}()
+	if id, err = d.options.ImpersonatorID(value); err != nil {
+		return "", fmt.Errorf("cloakroom: the option ImpersonatorID has failed: %w", err)
+	}
+	return id, nil
+}
+
+// claimsImpersonation reports whether a save is valid only if it continues its owner's session. A value
+// in which ImpersonatorID finds nobody counts too, or the employee would get the customer's own login.
+func (r *dropInRequest[K]) claimsImpersonation(save *pendingSave) bool {
+	d := r.store
+	if save.actingAs != "" || d.options.ImpersonatorID == nil {
+		return save.actingAs != ""
+	}
+	value, _ := d.valueOf(save.fields, d.options.ImpersonatorKey)
+	isLoggedIn := func(session *storedSession) bool { return session.user != "" }
+	return value != nil && !reflect.ValueOf(value).IsZero() && r.find(isLoggedIn) != nil
 }
 
 // withoutWayBack returns the fields without ImpersonatorKey if they have no user. A logout that
@@ -72,7 +115,7 @@ func (r *dropInRequest[K]) keepFirstImpersonator(id string, fields Fields) Field
 	if previous == nil {
 		previous = r.find((*storedSession).isImpersonated)
 	}
-	impersonator, _ := d.impersonatorOf(fields)
+	impersonator, _ := r.impersonatorOf(fields)
 	if previous == nil || !previous.isImpersonated() || impersonator == "" {
 		return fields
 	}
@@ -96,7 +139,13 @@ func (d *DropIn[K]) ownChanges(session *knownSession, save *pendingSave) Fields 
 // ImpersonatorKey. If they name no valid users, the next save reports that.
 func (r *dropInRequest[K]) checkImpersonation(ctx context.Context, session storedSession) (storedSession, error) {
 	d := r.store
-	owner, actingAs, _ := d.identify(session.fields)
+	if d.options.ImpersonatorID != nil && session.user != "" {
+		if shown, _ := d.UserOf(session.fields); shown != "" && shown != session.user {
+			session.actingAs = shown // The impersonation is running: see convertImpersonator.
+			return session, nil
+		}
+	}
+	owner, actingAs, _ := r.identify(session.fields)
 	session.actingAs = actingAs
 	if actingAs == "" || owner == session.user {
 		return session, nil
@@ -105,7 +154,7 @@ func (r *dropInRequest[K]) checkImpersonation(ctx context.Context, session store
 		return storedSession{}, err
 	}
 	session, err := d.read(ctx, session.id)
-	_, session.actingAs, _ = d.identify(session.fields)
+	_, session.actingAs, _ = r.identify(session.fields)
 	return session, err
 }
 

@@ -11,6 +11,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
 	"time"
 )
 
@@ -40,7 +42,7 @@ const (
 func (r *dropInRequest[K]) save(ctx context.Context, id string, fields Fields, ttl time.Duration) error {
 	d := r.store
 	fields = d.withoutWayBack(r.keepFirstImpersonator(id, r.restoreLongID(id, fields)))
-	user, actingAs, err := d.identify(fields)
+	user, actingAs, err := r.identify(fields)
 	if err != nil {
 		return err
 	}
@@ -51,11 +53,26 @@ func (r *dropInRequest[K]) save(ctx context.Context, id string, fields Fields, t
 	if r.isPassive && !d.changesValues(save) {
 		return nil // See the rule "a passive request extends nothing".
 	}
+	wasPassive := r.isPassive
 	r.isPassive = false
-	if actingAs != "" && r.predecessorOf(save) == nil {
+	if r.claimsImpersonation(save) && r.predecessorOf(save) == nil {
 		return errForeignImpersonator
 	}
-	return r.send(ctx, save)
+	kind := d.classifySave(save)
+	err = r.send(ctx, save, kind)
+	if wasPassive && save.isStored {
+		d.warnOfPassiveSave(save, kind)
+	}
+	return err
+}
+
+// warnOfPassiveSave names the values that a passive request has stored, unless it has logged in or out.
+func (d *DropIn[K]) warnOfPassiveSave(save *pendingSave, kind saveKind) {
+	keys := slices.Collect(maps.Keys(save.changes))
+	if kind == saveEndLogin || slices.ContainsFunc(keys, d.holdsUser) {
+		return
+	}
+	d.warnOfPassiveChange(slices.DeleteFunc(keys, func(key string) bool { return key == d.format.OwnKey })...)
 }
 
 // changesValues reports whether a save has anything to store, other than the library's own key in a
@@ -74,9 +91,8 @@ func (r *dropInRequest[K]) predecessorOf(save *pendingSave) *knownSession {
 	})
 }
 
-// send decides what kind of save the library has asked for, and sends it.
-func (r *dropInRequest[K]) send(ctx context.Context, save *pendingSave) error {
-	kind := r.store.classifySave(save)
+// send runs the step for a kind of save.
+func (r *dropInRequest[K]) send(ctx context.Context, save *pendingSave, kind saveKind) error {
 	switch kind {
 	case saveCreate:
 		return r.create(ctx, save)
@@ -189,7 +205,7 @@ func (r *dropInRequest[K]) create(ctx context.Context, save *pendingSave) error 
 		save.user = ""
 		return r.sendSave(ctx, save, "SEEN", 1)
 	}
-	_, save.actingAs, _ = d.identify(fields) // Another request may have entered or left meanwhile.
+	_, save.actingAs, _ = r.identify(fields) // Another request may have entered or left meanwhile.
 	err := r.sendSave(ctx, save, r.userOption(save.user, r.metaOfNewSession(save)), r.authAgeOption(save.user))
 	if !save.isStored {
 		return err

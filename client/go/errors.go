@@ -3,6 +3,7 @@ package cloakroom
 import (
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"regexp"
 	"slices"
@@ -77,6 +78,11 @@ var unsupportedReply = regexp.MustCompile(`^(PARTIAL [^:]*: )?ERR ` +
 
 const upgradeAdvice = ". This needs Cloakroom 0.7.0 or later on all nodes"
 
+// foreignReply matches the errors of Redis and of its proxies for a command that they do not know.
+var foreignReply = regexp.MustCompile(`(?i)^(\w+ )?(unknown|unsupported) command`)
+
+const proxyHint = ". A proxy that passes only Redis's commands, such as twemproxy, cannot serve this store"
+
 // isUnsupported reports whether the server lacks a command or an option that this package needs.
 func isUnsupported(err error) bool {
 	reply, ok := errors.AsType[serverError](err)
@@ -87,14 +93,18 @@ func isUnsupported(err error) bool {
 func commandError(command string, err error) error {
 	reply, isReply := errors.AsType[redis.Error](err)
 	if !isReply || hasNoPrimary(err) {
-		return fmt.Errorf("cloakroom: %s: %w", command, err)
+		hint := ""
+		if isBrokenConnection(err) && !errors.Is(err, io.ErrUnexpectedEOF) { // No reply has begun.
+			hint = proxyHint
+		}
+		return fmt.Errorf("cloakroom: %s: %w%s", command, err, hint)
 	}
 	code, detail, _ := strings.Cut(reply.Error(), " ")
 	switch {
 	case unsupportedReply.MatchString(reply.Error()):
 		detail += upgradeAdvice
-	case strings.HasPrefix(detail, "unknown command"):
-		detail = command + " is unknown: this is not a Cloakroom server"
+	case foreignReply.MatchString(reply.Error()):
+		code, detail = "ERR", command+" is unknown: this is not a Cloakroom server"+proxyHint
 	case code == "NOPERM":
 		detail += ". The account needs +" + strings.ToLower(command)
 	}

@@ -56,6 +56,7 @@ func (s *Session) forgetSession() {
 	s.changes = Fields{}
 	s.unconfirmedID = ""
 	s.hasLateSession = false
+	s.isPassive = false
 }
 
 // RemoveUser ends the login, but keeps the id and the values.

@@ -44,7 +44,8 @@ type Options struct {
 	// called at a login. If it fails, that is logged, and the login has no label.
 	Label func(ctx context.Context, user string) (string, error)
 	// Passive selects the requests that are no activity, such as polling. They see the session, but
-	// extend neither it nor its cookie, unless they change it. It is called before the session is read.
+	// extend neither it nor its cookie, unless they change it. The first such change is logged. It is
+	// called before the session is read, and before the request is routed.
 	Passive func(*http.Request) bool
 	// ErrorFunc responds if a session cannot be loaded or saved. The default logs, and sends status 500.
 	ErrorFunc func(http.ResponseWriter, *http.Request, error)

@@ -214,7 +214,7 @@ func (r *dropInRequest[K]) migrationCommand(_ context.Context, old *oldSession) 
 	if err != nil {
 		return nil, err
 	}
-	user, actingAs, err := d.identify(fields)
+	user, actingAs, err := r.identify(fields)
 	if err != nil {
 		return nil, err
 	}

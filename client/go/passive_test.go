@@ -2,8 +2,10 @@ package cloakroom_test
 
 import (
 	"context"
+	"log"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -41,6 +43,38 @@ func TestPassiveRequestExtendsSessionAndCookieOnlyWithAChange(t *testing.T) {
 	}
 	equal(t, []any{setCart(3), site.minutesLeft(cookie)}, []any{0, 40.0})
 	equal(t, []any{setCart(4), site.minutesLeft(cookie)}, []any{1, 60.0})
+}
+
+func TestFirstChangeOfAPassiveRequestIsLoggedWithItsKey(t *testing.T) {
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+	for warnings, pages := range [][]page{{
+		func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) { s.Set("cart", 3) },
+		func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+			s.Set("cart", 4)
+			s.Login(ctx, "bob")
+		},
+		func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+			s.Logout(ctx)
+			s.Set("flash", "Goodbye")
+		},
+	}, {
+		func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) { s.Set("cart", "secret") },
+		func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) { s.Delete("cart") },
+		func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) { s.Increment(ctx, "cart", 1) },
+	}} {
+		for _, p := range pages {
+			logged.Reset()
+			site := startWithPolling(t)
+			for range 2 {
+				site.poll(site.login(map[string]any{"cart": 3}), p)
+			}
+			text := logged.String()
+			equal(t, []int{strings.Count(text, "passive"), strings.Count(text, "keys=cart\n"), strings.Count(text, "secret")},
+				[]int{warnings, warnings, 0})
+		}
+	}
 }
 
 // A response for shared caches extends the session, but cannot carry its cookie.

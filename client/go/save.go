@@ -3,6 +3,7 @@ package cloakroom
 import (
 	"context"
 	"maps"
+	"slices"
 )
 
 // Save stores the changes before the middleware does. Unlike that, it reports [ErrNoSession].
@@ -18,14 +19,19 @@ func (s *Session) Save(ctx context.Context) error {
 // write, and save returns ErrNoSession. It creates no session in place of the ended one: see the
 // rule "what has ended stays ended". The automatic save, [responseWriter.commit], then drops the
 // changes.
-func (s *Session) save(ctx context.Context) error {
+func (s *Session) save(ctx context.Context) (err error) {
 	if len(s.changes) == 0 {
 		return nil
 	}
+	changes, wasPassive := s.changes, s.isPassive
 	if s.id == "" {
-		return s.createAnonymous(ctx)
+		err = s.createAnonymous(ctx)
+	} else {
+		_, err = s.writeChanges(ctx)
 	}
-	_, err := s.writeChanges(ctx)
+	if wasPassive && !s.isPassive {
+		s.manager.warnOfPassiveChange(slices.Collect(maps.Keys(changes))...)
+	}
 	return err
 }
 

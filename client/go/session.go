@@ -128,7 +128,10 @@ func (s *Session) Increment(ctx context.Context, key string, by int64) (int64, e
 	if err != nil {
 		return 0, err
 	}
-	s.isPassive = false
+	if s.isPassive {
+		s.isPassive = false
+		s.manager.warnOfPassiveChange(key)
+	}
 	sum := asInt(reply)
 	if sum != expected {
 		// Another request has changed the counter. If it has also renewed the id, this request must

@@ -2,8 +2,11 @@ package cloakroom
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +32,19 @@ type Store struct {
 	suspects        suspects
 	explainDeniedAt atomic.Pointer[time.Time] // when the account was last refused SESSION.EXPLAIN
 	hasSeenUser     atomic.Bool               // whether it has met a user's session, so the site records logins
+	passiveWarning  sync.Once
+}
+
+// warnOfPassiveChange logs, once, the keys by which a passive request has become an ordinary one.
+func (s *Store) warnOfPassiveChange(keys ...string) {
+	if len(keys) == 0 {
+		return
+	}
+	s.passiveWarning.Do(func() {
+		slices.Sort(keys)
+		slog.Warn("cloakroom: a passive request has changed the session, and so counts as activity",
+			"keys", strings.ReplaceAll(strings.Join(keys, ", "), "\x00", "")) // See fieldName.
+	})
 }
 
 // noteUser records what a session that has been read or stored tells about the site.

@@ -3,6 +3,7 @@ package gorillastore_test
 // Most applications for gorilla/sessions keep the id, which the contract's application does not.
 
 import (
+	"errors"
 	"fmt"
 	"net/http/httptest"
 	"strings"
@@ -125,6 +126,61 @@ func TestImpersonationOfAnEarlierWorkerBecomesHisDeviceOrEnds(t *testing.T) {
 		o.server.Advance(time.Second)
 		o.check(cookie, want)
 	}
+}
+
+// withTokens gives the office an ImpersonatorID, for which "token:sam" names Sam until *expired is set.
+func (o office) withTokens(expired *bool) office {
+	options := gorillastore.Options{Namespace: "shop", UserKey: "user", ImpersonatorKey: "by"}
+	options.ImpersonatorID = func(value any) (string, error) {
+		id, isToken := strings.CutPrefix(value.(string), "token:")
+		if !isToken || *expired {
+			return "sam", errors.New("invalid token")
+		}
+		return id, nil
+	}
+	o.Store = gorillastore.New(o.server.Client, options, []byte("key"))
+	return o
+}
+
+func TestImpersonationByAFunctionStaysHisAfterItsTokenHasExpired(t *testing.T) {
+	for want, next := range map[string][]any{
+		"bob by token:sam, sam:bob": {"bob", "token:sam"},
+		"sam by <nil>, sam:":        {"sam", nil},
+		"ana by , ana:":             {"ana", ""}, // her login
+		"<nil> by <nil>":            {nil, "token:sam"},
+	} {
+		expired := false
+		o := startOffice(t).withTokens(&expired)
+		cookie := open(o.Store, open(o.Store, "").become("sam", nil)).become("ana", "token:sam")
+		expired = true
+		v := open(o.Store, cookie)
+		o.Renew(v.r, v.Session)
+		cookie = v.save("cart", 4)
+		o.check(cookie, "ana by token:sam, sam:ana")
+		o.check(open(o.Store, cookie).become(next[0], next[1]), want)
+	}
+}
+
+func TestFunctionThatDoesNotNameTheSessionsUserFailsTheSave(t *testing.T) {
+	o := startOffice(t).withTokens(new(false))
+	cookie := open(o.Store, "").become("sam", nil)
+	for _, value := range []any{"token:", "token:bob", "token:ana", "fails", 42} {
+		if open(o.Store, cookie).become("ana", value) != "" {
+			t.Errorf("the save of %v has no error", value)
+		}
+		o.check(cookie, "sam by <nil>, sam:")
+	}
+	o.check(open(o.Store, cookie).become("sam", "token:"), "sam by token:, sam:")
+}
+
+func TestFunctionNeedsItsKey(t *testing.T) {
+	defer func() {
+		if cause := fmt.Sprint(recover()); !strings.Contains(cause, "ImpersonatorID needs ImpersonatorKey") {
+			t.Error(cause)
+		}
+	}()
+	gorillastore.New(startOffice(t).server.Client, gorillastore.Options{Namespace: "shop", UserKey: "user",
+		ImpersonatorID: func(any) (string, error) { return "", nil }})
 }
 
 func TestLogoutAtAnEarlierWorkerLeavesNoWayBack(t *testing.T) {
