@@ -15,6 +15,7 @@ import secrets
 from collections.abc import Callable, Mapping
 from datetime import datetime
 
+from ._activity import ORDINARY
 from ._codec import Data
 from ._context import Context
 from ._errors import NoSession, Quota, Replaced, TooBig, VersionConflict, invariant, is_disk_full
@@ -67,6 +68,7 @@ class RequestSession(Reader, Impersonation):
     def drop(self) -> None:
         """Detaches from a session that has ended."""
         self.detach(ENDED)
+        self.is_login_deferred = False
         self.count_as_activity()
         self.deletes_device_cookie |= self.has_ended
         self._end_guest()
@@ -97,6 +99,8 @@ class RequestSession(Reader, Impersonation):
         kind = self._classify_save(data, new, force)
         if kind is SaveKind.UNCHANGED:
             return
+        if self.activity is not ORDINARY and kind in (SaveKind.MERGE, SaveKind.CREATE):
+            self._record_changes(key for key, _ in new.fields.items() ^ self._saved.fields.items())
         if kind is SaveKind.MERGE:
             mutated_keys = self._mutated_keys(new, is_unassigned) if is_unassigned else ()
             try:

@@ -6,12 +6,19 @@ from collections.abc import Iterable
 
 _TOKEN_LENGTH_MIN = 16
 _broken_invariants: set[str] = set()
+_warned: set[str] = set()
 # The commands whose absence shows that the server is no Cloakroom. The patterns below match the
 # "unknown command" errors of both the server and RedisCluster.
 _BASIC = (r"(?:SESSION\.(?:ANON|CREATE|DESTROY|ENDED|GET|INCR|LIST|POLICY|PUT|REVOKE|ROTATE|SET"
           r"|WHY)|ID\.(?:BLOCK|NEXT|UUID)|(?:USER|FRIEND)\.(?:ADD|CHECK|CLEAR|CREATE|DELETE|FIND"
           r"|GET|LIST|REMOVE|REPAIR|SCAN|SET)|FRIEND\.COUNT)")
-_NOT_CLOAKROOM = re.compile(rf"(?i)unknown command .({_BASIC})\b|({_BASIC}) command doesn't exist")
+_NOT_CLOAKROOM = re.compile(rf"(?i)(?:unknown|unsupported) command .({_BASIC})\b"
+                            rf"|({_BASIC}) command doesn't exist")
+# How proxies treat a command that they do not know. A client may begin with HELLO.
+_MAYBE_PROXY = re.compile(r"(?i)connection (closed by server|reset by peer)|unsupported command"
+                          r"|unknown command(?! ['`\"](?!hello))")
+_PROXY_HINT = ("A proxy that passes only Redis's commands, such as twemproxy, cannot serve this "
+               "store")
 # A node lacks another command or an option, or knows that a node does. A PARTIAL quotes a shard.
 _OURS = r"(?i:SESSION|USER|FRIEND|ID|TEST)\."
 _UNSUPPORTED = re.compile(rf"(PARTIAL [^:]*: ERR )?(unknown option '|unknown command .{_OURS}"
@@ -27,6 +34,13 @@ def log() -> logging.Logger:
 def warn(message: str, error: Exception) -> None:
     """Logs an error with its text, which redis-py 8 leaves out of the `repr`."""
     log().warning("%s: %s: %s", message, type(error).__name__, error)
+
+
+def warn_once(message: str, *args: object) -> None:
+    """Logs a message once in this process, whatever its arguments."""
+    if message not in _warned:
+        _warned.add(message)
+        log().warning(message, *args)
 
 
 def invariant(condition: bool, message: str) -> None:
@@ -55,17 +69,19 @@ def with_remedy(text: str) -> str:
 def _reworded(text: str, secrets: Iterable[str]) -> str:
     if found := _NOT_CLOAKROOM.search(text):
         return (f"This is not a Cloakroom server: it does not know {found[1] or found[2]}. "
-                "Point the client at cloakroom-server, not at Redis or Valkey.")
+                f"Point the client at cloakroom-server, not at Redis or Valkey. {_PROXY_HINT}.")
     # Drop the quoted arguments, which may include part of a token.
     text = text.partition(", with args beginning with")[0]
     for secret in secrets:
         text = text.replace(secret, "(redacted)")
+    if _MAYBE_PROXY.search(text) and _PROXY_HINT not in text:
+        return f"{text.rstrip('.')}. {_PROXY_HINT}."
     return with_remedy(text)
 
 
 def reword(error: BaseException | None, arguments: Iterable[object]) -> None:
     """Rewrites an error and its causes to remove quoted arguments that may be tokens. If the server
-    is a plain Redis rather than Cloakroom, or is too old, the new message says so."""
+    is a plain Redis, is too old, or may be behind a proxy, the new message says so."""
     secrets = [each if isinstance(each, str) else each.decode("latin-1") for each in arguments
                if isinstance(each, str | bytes) and len(each) >= _TOKEN_LENGTH_MIN]
     seen = set()

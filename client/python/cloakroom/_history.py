@@ -11,6 +11,8 @@ DEVICE_ENDED = "device logged out"
 OTHERS_ENDED = "other devices logged out"
 ALL_ENDED = "logged out everywhere"
 PASSWORD_CHANGED = "password changed"
+USER_DEACTIVATED = "user deactivated"
+USER_DELETED = "user deleted"
 REPLACED_BY_LOGIN = "replaced by a login"
 
 _BYTES_MAX = 200

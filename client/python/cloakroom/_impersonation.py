@@ -7,9 +7,13 @@ option `impersonator` only tells a switch from a login:
 - The request has assigned the key, and the data names a user: he enters.
 - The key is gone, and the data names the employee again: he leaves.
 - Any other change of the user is a login or logout, and removes the key.
+
+Plugins assign their key after the framework's login. So if the option has a function, a login over
+another user's session is *deferred*: the adapter stores it with the next save.
 """
 
 import contextlib
+import inspect
 from collections.abc import Collection
 from typing import Any
 
@@ -18,13 +22,17 @@ from ._errors import Blocked, NoSession, Replaced, Revoked, SessionLimit, UserMi
 from ._format import PRIVATE
 from ._login import Login
 from ._replies import ACTING_AS, named
+from ._store import FindEmployee, is_blank
 from ._wire import Plan, paired
+
+Impersonator = str | tuple[str, FindEmployee]  # The option `impersonator`.
 
 
 class Impersonation(Login):
     """The part of a request's session that begins and ends impersonations."""
 
     has_assigned_impersonator = False  # Whether the request has set the key, even to its old value.
+    is_login_deferred = False
 
     def log_out(self, keep: Data | None = None) -> Plan[None]:
         raise NotImplementedError
@@ -47,15 +55,30 @@ class Impersonation(Login):
         key = self.store.impersonator
         return key is not None and (self.has_assigned_impersonator or self.changes_key(key, data))
 
+    @property
+    def may_defer_login(self) -> bool:
+        return bool(self.store.find_employee and self.user and self.can_send_cookie)
+
+    def defer_login(self, data: Data) -> bool:
+        """Defers the login in the data if the key may still follow, and returns whether it has."""
+        user = self.store.user_of(data)
+        is_own_session = user == self.user == self.shown_user
+        self.is_login_deferred = self.may_defer_login and user != "" and not is_own_session
+        if self.is_login_deferred:
+            self.count_as_activity()
+        return self.is_login_deferred
+
     def _entering_user(self, data: Data) -> str:
         """Returns the employee whom the data names for a new impersonation, or ""."""
         key = self.store.impersonator
         if key is None or key not in data:
             return ""
-        employee = self.store.impersonator_of(data, [key])
+        if self.changes_impersonator(data):
+            return self.store.impersonator_of(data, [key])
+        if self.acting_as or self.store.find_employee:
+            return ""
         # A save may have stored the key before the application has changed the user.
-        is_prepared = employee == self.user and not self.acting_as
-        return employee if is_prepared or self.changes_impersonator(data) else ""
+        return self.user if self.store.impersonator_of(data, [key]) == self.user else ""
 
     def names_switch(self, data: Data, *, is_login: bool = False) -> bool:
         """Whether saving the data would be a switch.
@@ -69,7 +92,7 @@ class Impersonation(Login):
         has_changed_user = is_login or user != self._saved.user_in_data
         if employee := self._entering_user(data):
             return has_changed_user or employee != self.user
-        is_gone = not self.store.impersonator_of(data, [key])
+        is_gone = is_blank(data.get(key)) or self.changes_impersonator(data)
         return has_changed_user and is_gone and user == self.returning_user
 
     def pending_token(self, data: Data) -> str:
@@ -183,11 +206,19 @@ class WatchesImpersonator:
             self._core.has_assigned_impersonator = True
 
 
-def checked_key(key: object, reserved: Collection[object],
-                name: str = "impersonator") -> str | None:
-    """Validates the option `impersonator`."""
-    if key is not None and not (isinstance(key, str) and key):
-        raise TypeError(f"{name} must be the name of a session key, not {key!r}")
-    if key is not None and (key in reserved or key in PRIVATE):
+def checked_impersonator(option: object, reserved: Collection[object],
+                         name: str = "impersonator") -> tuple[str | None, FindEmployee | None]:
+    """Validates the option `impersonator`, and returns its key and its function."""
+    if option is None:
+        return None, None
+    key, find = option, None
+    if isinstance(option, tuple | list) and len(option) == 2 and callable(option[1]):
+        key, find = option
+    if not (isinstance(key, str) and key):
+        raise TypeError(f"{name} must be the name of a session key, or a pair of that name and a "
+                        f"function of the key's value, not {option!r}")
+    if inspect.iscoroutinefunction(find):
+        raise TypeError(f"The function of {name} cannot be async")
+    if key in reserved or key in PRIVATE:
         raise ValueError(f"{name} cannot be the key {key!r}, which has another purpose")
-    return key
+    return key, find

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from . import _clock
-from ._activity import ORDINARY, PASSIVE, UNDECIDED, Activity
+from ._activity import ORDINARY, PASSIVE, UNDECIDED, Activity, warn_of_change
 from ._codec import Data, fingerprints
 from ._device_state import NO_DEVICE
 from ._errors import NoSession, Replaced, VersionConflict, WrongDevice, is_disk_full, warn
@@ -51,6 +51,8 @@ class Reader(Issuer):
 
     def decide(self, activity: Activity) -> None:
         """Settles whether an undecided request is passive. If not, `extend` must follow."""
+        if activity is PASSIVE:
+            warn_of_change(self.early_changes)
         if self.activity is UNDECIDED:
             self.activity = activity
             if activity is PASSIVE:

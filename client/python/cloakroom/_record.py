@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
-from ._activity import ORDINARY
+from ._activity import ORDINARY, PASSIVE, warn_of_change
 from ._codec import INTEGER, Data, Fields
 from ._errors import NoSession, Replaced, VersionConflict
 from ._expiry import EXTRA_IDLE_S
@@ -23,6 +23,8 @@ _NOTHING = Snapshot({}, {}, "", 0)  # A read-only empty snapshot, shared by all 
 _NO_KEYS = frozenset[str]()
 # What the store, Django and Flask keep for any visitor.
 _HOUSEKEEPING = PRIVATE | {"_session_expiry", "_csrftoken", "_permanent", "_fresh", "csrf_token"}
+# What they write on their own. Django's expiry is the application's choice.
+_FRAMEWORKS_WRITES = _HOUSEKEEPING - {"_session_expiry"} | {"_remember_seconds"}
 
 
 class Record:
@@ -35,6 +37,8 @@ class Record:
     """
 
     activity = ORDINARY  # The framework may change it before `open`, and then with `decide`.
+    # The application's keys that the request has saved before it was known to be ordinary.
+    early_changes = _NO_KEYS
 
     def __init__(self, store: Store, lifetime: Callable[[Data], Lifetime],
                  reads_prolong: bool) -> None:
@@ -86,6 +90,12 @@ class Record:
         """Records a write or logout, after which the request is not passive and owes nothing."""
         self.activity = ORDINARY
         self.due_within_s = None
+
+    def _record_changes(self, keys: Iterable[str]) -> None:
+        """Call it before a request that is passive or undecided writes these keys."""
+        self.early_changes = frozenset(keys) - _FRAMEWORKS_WRITES
+        if self.activity is PASSIVE:
+            warn_of_change(self.early_changes)
 
     def meta_for_migration(self, cookie: str) -> Mapping[str, str]:
         return self.meta
@@ -154,6 +164,8 @@ class Record:
         no session is stored, which happens when the request drops its changes."""
         if self.token is None:
             return by
+        if self.activity is not ORDINARY:
+            self._record_changes([key])
         # Save the session first, because SESSION.INCR does not update the stored expiry time.
         if self.user and not self._reads_prolong:
             yield from self._merge(self._saved)

@@ -4,6 +4,7 @@ commands that address a session by its token."""
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
+from uuid import UUID
 
 from ._activity import ORDINARY, UNDECIDED, Activity
 from ._attempts import FirstAttemptOnly
@@ -18,6 +19,7 @@ from ._tokens import SERVER_TOKENS, TokenForm
 from ._wire import Arg, Plan
 
 FindUser = str | Callable[[Mapping[str, Any]], object]
+FindEmployee = Callable[[Any], object]  # Turns the value of the impersonator's key into his id.
 
 RECENT_S = 10  # For how long a request may still arrive with an id that has been replaced.
 _EXPLAIN_PAUSE_S = 60  # For how long SESSION.EXPLAIN is left out after the account was denied it.
@@ -40,6 +42,24 @@ def is_profile_of(value: object, user: object) -> bool:
         return isinstance(value, dict) and str(id_in(value)) == str(user)
     except TypeError:  # The profile has no id.
         return False
+
+
+def is_blank(value: object) -> bool:
+    """Whether a value names nobody. The id 0 is a user too."""
+    return not value and type(value) is not int
+
+
+def _employee_in(value: object, find: FindEmployee) -> object:
+    """Raises only ValueError or TypeError, which no caller takes for a reply of the server."""
+    try:
+        found = find(value)
+    except Exception as error:
+        raise ValueError("The function of the option impersonator has raised "
+                         f"{type(error).__name__}") from error
+    if found is True or not isinstance(found, str | int | UUID | None):
+        raise TypeError("The function of the option impersonator must return an id, not a "
+                        f"{type(found).__name__}")
+    return found
 
 
 def _no_secret() -> None:
@@ -72,6 +92,7 @@ class Store:
     adapter_fields: Collection[str] = ()
     tokens: TokenForm = SERVER_TOKENS
     impersonator: str | None = None  # The key in which the application keeps an impersonator.
+    find_employee: FindEmployee | None = None
     plugin_keys: Sequence[str] = ()  # The keys in which the framework's plugins keep one.
     label: Callable[[Data], str] = _no_label  # Finds the label of the user that the data names.
     has_warned_of_preset: bool = False
@@ -193,12 +214,13 @@ class Store:
     def impersonator_keys(self) -> Sequence[str]:
         return (self.impersonator, *self.plugin_keys) if self.impersonator else self.plugin_keys
 
-    @staticmethod
-    def impersonator_of(data: Mapping[str, Any], keys: Sequence[str]) -> str:
+    def impersonator_of(self, data: Mapping[str, Any], keys: Sequence[str]) -> str:
         """Returns the impersonator that one of the keys names, or "". A key may hold an id, a
         profile, or a list of nested impersonators that begins with the employee."""
         for key in keys:
             found = data.get(key)
+            if self.find_employee and key == self.impersonator and not is_blank(found):
+                found = _employee_in(found, self.find_employee)
             if isinstance(found, list | tuple):
                 found = found[0] if found else None
             if isinstance(found, Mapping):
@@ -206,7 +228,7 @@ class Store:
             if found is True or isinstance(found, list | tuple | set):
                 raise TypeError(f"The key {key!r} must hold the impersonator's id, not a "
                                 f"{type(found).__name__}")
-            if found or type(found) is int:  # The id 0 is a user too.
+            if not is_blank(found):
                 return str(found)
         return ""
 

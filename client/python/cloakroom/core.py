@@ -23,7 +23,7 @@ from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
 from ._format import EXPIRES, LIFETIME, MAX_AGE, PRIVATE, TWO_WEEKS, converted_lifetime
 from ._history import Label, checked_label, label_of, shortened
-from ._impersonation import checked_key
+from ._impersonation import Impersonator, checked_impersonator
 from ._lifetimes import LONGEST_S
 from ._socket_access import SocketAccess
 from ._state import SUPERSEDED, UNKNOWN
@@ -99,7 +99,7 @@ class _Sessions:
     def __init__(self, client: Client, namespace: str, *, max_age: int | None = TWO_WEEKS,
                  serializer: Any = json, user: FindUser | None = None,
                  secret: str | bytes | None = None, bearer: bool = False,
-                 impersonator: str | None = None, label: Label | None = None) -> None:
+                 impersonator: Impersonator | None = None, label: Label | None = None) -> None:
         """
         max_age     seconds that a cookie and its session last without use. With None, the cookie
                     ends with the browser, and the policy decides for the session
@@ -109,7 +109,8 @@ class _Sessions:
         secret      a long random key that all workers share. It replaces the server's secret for
                     login forms that are sent twice
         bearer      lets clients other than browsers exchange the id in headers
-        impersonator  with `user`: the key that names an employee while he acts as that user
+        impersonator  with `user`: the key that names an employee while he acts as that user, or a
+                    pair of that key and a function that turns its value into his id
         label       the key of the data that has a login's label, or a function of the data
         """
         if self._calls is Cloakroom and is_asyncio(client):
@@ -123,11 +124,12 @@ class _Sessions:
         loads_array = plain_json if serializer is json else None
         codec = Codec(serializer.dumps, serializer.loads, loads_array)
         self._store = _Store(namespace, _USER, codec, lambda: secret, (MAX_AGE, EXPIRES))
-        self._store.impersonator = checked_key(impersonator, [user])
+        key, self._store.find_employee = checked_impersonator(impersonator, [user])
+        self._store.impersonator = key
         if checked_label(label):
             self._store.label = lambda data: label_of(label, lambda: self._store.storable(data))
         if user is not None:
-            self._store.user_finder = _UserFinder(namespace, user, codec, impersonator=impersonator)
+            self._store.user_finder = _UserFinder(namespace, user, codec, impersonator=key)
         elif impersonator:
             raise ValueError("The option impersonator needs the option user. After login(), call "
                              "impersonate() instead")

@@ -2,6 +2,7 @@
 
 import traceback
 import unittest
+from unittest import mock
 
 import clients
 import redis
@@ -50,6 +51,25 @@ class ErrorsTest(unittest.IsolatedAsyncioTestCase):
         for call in (lambda: room.logout(TOKEN),
                      lambda: AsyncSessions(room.client, "shop").cloakroom.update_all_devices(1)):
             self.assertIn("is not a Cloakroom server", await self.failure(call))
+
+    async def test_errors_that_a_proxy_causes_name_it(self):
+        def close(_):
+            raise EOFError
+
+        tap = self.enterContext(clients.Tap(self.enterContext(servers.cloakroom()).port))
+        replies = (b"-unsupported command 'SESSION.GET'\r\n", b"-ERR unsupported command\r\n",
+                   b"-ERR unknown command 'session.get'\r\n", b"-ERR unknown command\r\n")
+        self.enterContext(mock.patch("cloakroom._attempts._PERIOD_S", 0))
+        for kind in (each for each in clients.KINDS if each.protocol == 2 and not each.decode):
+            client = kind.connect(tap.port)
+            room = (AsyncCloakroom if kind.asynchronous else Cloakroom)(client, "shop")
+            for hook in (close, *(lambda _, reply=reply: reply for reply in replies)):
+                with tap.calling(hook):
+                    text = await self.failure(lambda: room.get_session(TOKEN))
+                self.assertEqual(text.count("A proxy"), 1, text)
+            await clients.result(client.connection_pool.disconnect())
+        refused = Cloakroom(redis.Redis("127.0.0.1", servers.free_port()), "shop")
+        self.assertNotIn("proxy", await self.failure(lambda: refused.get_session(TOKEN)))
 
     async def test_missing_command_names_the_version_that_is_needed(self):
         server = self.enterContext(servers.cloakroom("--rename-command", "USER.COUNT", "other"))

@@ -2,6 +2,8 @@
 and the ways in which the usual stores leave a session unextended."""
 
 import asyncio
+import contextlib
+import logging
 import unittest
 from unittest import mock
 
@@ -11,6 +13,7 @@ import flask_session
 import redis
 from clients import ClockCase, example
 from django.conf import settings
+from django.contrib import auth
 from django.contrib.auth.decorators import login_required
 from django.contrib.sessions.backends import db
 from django.contrib.sessions.middleware import SessionMiddleware
@@ -20,7 +23,7 @@ from django.urls import path
 from django.utils.decorators import method_decorator
 from django.views import View
 from django_site import ANA, DjangoCase, urlpatterns
-from flask import jsonify, request, session
+from flask import Blueprint, jsonify, request, session
 from flask.views import MethodView
 from flask_site import FlaskCase, User, who
 from on_disk import wait_for
@@ -34,6 +37,33 @@ from cloakroom.flask import CloakroomInterface
 
 def reading_middleware(get_response):
     return lambda request: (bool(request.user), get_response(request))[1]
+
+
+def stamping_middleware(get_response):
+    def middleware(request):
+        request.session["last_request"] = f"secret {request.GET['at']}"
+        if "save" in request.GET:
+            request.session.save()
+        return get_response(request)
+    return middleware
+
+
+def hiding(view):
+    """A decorator without functools.wraps."""
+    return lambda *args: view(*args)
+
+
+@contextlib.contextmanager
+def warnings():
+    """Collects what a new process would log of passive requests."""
+    def collect(text, *args):
+        if "passive" in text:
+            said.append(text % args)
+
+    said = []
+    with (mock.patch("cloakroom._errors._warned", set()),
+          mock.patch.object(logging.getLogger("cloakroom"), "warning", collect)):
+        yield said
 
 
 class SkippingMiddleware(SessionMiddleware):
@@ -118,6 +148,50 @@ class DjangoTest(ClockCase, DjangoCase):
             for send in (self.browser.get, self.browser.head):
                 self.assertEqual(send(f"/{name}").status_code, 200)
                 self.assertLess(self.last_use(ANA.pk), 500_000, name)
+
+    def test_hidden_mark_works_when_its_function_runs(self):
+        poll = hiding(cloakroom.django.passive(lambda _: HttpResponse()))
+
+        def router(request):
+            return poll(request) if request.method == "GET" else HttpResponse()
+
+        settings.ROOT_URLCONF.urlpatterns.append(path("router", router))
+        self.log_in()
+        self.advance(600)
+        for send, is_used in ((self.browser.get, False), (self.browser.post, True)):
+            self.assertEqual(send("/router").status_code, 200)
+            self.assertEqual(self.last_use(ANA.pk) > 500_000, is_used)
+
+    def test_ordinary_view_that_calls_a_passive_one_stays_ordinary_with_a_warning(self):
+        self.log_in()
+        self.advance(600)
+        with warnings() as said:
+            self.visit(cloakroom.django.passive(lambda _: None))
+        self.assertGreater(self.last_use(ANA.pk), 500_000)
+        self.assertIn("passive has no effect", *said)
+        self.assertRaisesRegex(TypeError, "takes a view", cloakroom.django.passive, urlpatterns)
+
+    def test_change_in_a_passive_request_gets_one_warning_with_its_key(self):
+        self.log_in()
+        self.enterContext(override_settings(
+            MIDDLEWARE=[*settings.MIDDLEWARE, f"{__name__}.stamping_middleware"]))
+        self.browser.handler.load_middleware()
+        for query in ("", "&save"):
+            with warnings() as said:
+                self.browser.get(f"/stay?at=0{query}")
+                self.browser.get(f"/time_left?at=0{query}")
+                self.assertEqual(said, [])
+                for minute in (1, 2):
+                    self.browser.get(f"/time_left?at={minute}{query}")
+            self.assertRegex(*said, "passive.*'last_request'")
+            self.assertNotIn("secret", *said)
+
+    def test_passive_login_or_logout_gets_no_warning(self):
+        self.configure(PASSIVE=lambda _: True)
+        with warnings() as said:
+            self.log_in()
+            self.visit(auth.logout)
+        self.assertEqual(said, [])
 
     def test_request_without_a_view_is_ordinary(self):
         self.log_in()
@@ -211,6 +285,24 @@ class FlaskTest(ClockCase, FlaskCase):
         before = self.last_use("ana")
         self.advance(600)
         self.assertEqual((self.poll("/unread").text, self.last_use("ana")), ("ana", before))
+
+    def test_change_in_a_passive_request_gets_a_warning_with_only_its_key(self):
+        self.configure(passive=lambda _: True)
+        with warnings() as said:
+            self.log_in(remember=True)
+            self.headers["User-Agent"] = "another"  # Flask-Login marks the login as stale.
+            self.visit(lambda: session.update(seen=1))
+        self.assertRegex(*said, "passive.* key 'seen', so")
+
+    def test_mark_that_cannot_work_says_so(self):
+        self.app.add_url_rule("/hidden", "hidden", hiding(cloakroom.flask.passive(lambda: "")))
+        with warnings() as said:
+            self.visit(who)
+            self.assertEqual(said, [])
+            self.poll("/hidden")
+        self.assertIn("passive has no effect", *said)
+        for routes in (Blueprint("polls", __name__), fastapi.APIRouter()):
+            self.assertRaisesRegex(TypeError, "takes a view", cloakroom.flask.passive, routes)
 
     def test_whole_class_or_bound_method_is_passive(self):
         @cloakroom.flask.passive
@@ -317,6 +409,19 @@ class AsgiTest(ClockCase, unittest.IsolatedAsyncioTestCase):
 
         self.advance(600)
         self.assertAlmostEqual(int((await self.get("/stay"))[1]), 3600, delta=60)
+
+    async def test_change_in_a_passive_endpoint_gets_a_warning_with_its_key(self):
+        async def count(request: fastapi.Request):
+            await request.session.increment("polls")
+
+        async def note(request: fastapi.Request):
+            request.session["seen"] = 1
+
+        for url, endpoint in (("/polls", count), ("/seen", note)):
+            self.app.get(url)(cloakroom.asgi.passive(endpoint))
+            with warnings() as said:
+                await self.get(url)
+            self.assertRegex(*said, f"passive.* key '{url[1:]}', so")
 
     async def test_failing_endpoint_extends_the_session_too(self):
         self.app.get("/fail")(lambda: 1 / 0)

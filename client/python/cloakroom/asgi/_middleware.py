@@ -14,6 +14,7 @@ from .._devices import device_meta
 from .._errors import REFUSED_LOGINS, RefreshPending
 from .._format import TWO_WEEKS
 from .._history import Label
+from .._impersonation import Impersonator
 from .._presented import PresentedTokens
 from .._socket_access import SocketAccess
 from .._store import FindUser
@@ -58,7 +59,8 @@ class SessionMiddleware:
     record_addresses  lets a session keep the recent values of the meta `ip`
     secret            a long random key, in place of the server's for forms that are sent twice
     bearer            lets clients other than browsers exchange the id in headers
-    impersonator      with `user`: the key that names an employee while he acts as that user
+    impersonator      with `user`: the key that names an employee while he acts as that user, or a
+                      pair of that key and a function that turns its value into his id
     passive           a function of the scope that tells whether the request is passive
     label             the key of the session that has a login's label, or a function of the session
     """
@@ -72,7 +74,7 @@ class SessionMiddleware:
                  skip: Callable[[Scope], object] | None = None,
                  bind_to_device: bool | Mapping[str, Any] = False,
                  record_addresses: bool = False, secret: str | bytes | None = None,
-                 bearer: bool = False, impersonator: str | None = None,
+                 bearer: bool = False, impersonator: Impersonator | None = None,
                  passive: Callable[[Scope], object] | None = None,
                  label: Label | None = None) -> None:
         self.app = app

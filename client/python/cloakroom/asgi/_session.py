@@ -4,7 +4,7 @@ import asyncio
 import functools
 from typing import Any
 
-from .._activity import activity_of
+from .._activity import visible_activity_of
 from .._calls import AsyncCloakroom
 from .._codec import Data
 from .._core import RequestSession
@@ -94,7 +94,7 @@ class Session(AsyncSession, WatchesImpersonator, dict[str, Any]):
 
     def _decide(self) -> None:
         if (scope := self._undecided_scope) is not None:
-            self._core.decide(activity_of(scope.get("endpoint"), scope.get("method", "")))
+            self._core.decide(visible_activity_of(scope.get("endpoint"), scope.get("method", "")))
             self._undecided_scope = None
 
     async def _extend(self) -> None:

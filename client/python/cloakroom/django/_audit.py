@@ -2,7 +2,7 @@
 password or a deleted user only on the next HTTP request, which a socket never makes."""
 
 import asyncio
-from typing import Any
+from typing import Any, NamedTuple
 
 from asgiref.sync import sync_to_async
 from django.conf import settings
@@ -11,9 +11,16 @@ from django.contrib.sessions.backends.base import SessionBase
 from django.db import close_old_connections
 
 from .._checker import Reason
-from .._history import PASSWORD_CHANGED
+from .._history import PASSWORD_CHANGED, USER_DEACTIVATED, USER_DELETED
 
 _SETTLE_S = 1  # The time that a request gets to update its own session after a password change.
+
+
+class _Valid(NamedTuple):
+    """What Django currently accepts in a session."""
+
+    hashes: set[str] | None  # None if the user is unknown, and empty if she is deleted or inactive.
+    detail: str  # Why a session with another hash ends.
 
 
 def _is_refused(session: SessionBase, user: Any) -> bool:
@@ -35,9 +42,7 @@ def _hashes_of(user: Any) -> set[str] | None:
     return hashes
 
 
-def _valid_hashes(sessions: list[SessionBase]) -> list[set[str] | None]:
-    """Returns the auth hashes that Django currently accepts for each session, or None if its user
-    is unknown. The set is empty for a deleted or inactive user."""
+def _valid_hashes(sessions: list[SessionBase]) -> list[_Valid]:
     model = auth.get_user_model()
     ids = [model._meta.pk.to_python(session.get(auth.SESSION_KEY)) for session in sessions]
     close_old_connections()
@@ -46,22 +51,24 @@ def _valid_hashes(sessions: list[SessionBase]) -> list[set[str] | None]:
     finally:
         close_old_connections()
     hashes = {id: _hashes_of(user) for id, user in users.items()}
-    valid: list[set[str] | None] = []
+    valid = []
     for session, id in zip(sessions, ids):
-        is_refused = id is not None and _is_refused(session, users.get(id))
-        valid.append(set() if is_refused else hashes.get(id))
+        if id is not None and _is_refused(session, users.get(id)):
+            valid.append(_Valid(set(), USER_DEACTIVATED if id in users else USER_DELETED))
+        else:
+            valid.append(_Valid(hashes.get(id), PASSWORD_CHANGED))
     return valid
 
 
-def _outdated(sessions: list[SessionBase]) -> dict[int, set[str]]:
+def _outdated(sessions: list[SessionBase]) -> dict[int, _Valid]:
     hashed = [session for session in sessions if session.get(auth.HASH_SESSION_KEY)]
     if not hashed:
         return {}
     return {id(session): valid for session, valid in zip(hashed, _valid_hashes(hashed))
-            if valid is not None and session.get(auth.HASH_SESSION_KEY) not in valid}
+            if valid.hashes is not None and session.get(auth.HASH_SESSION_KEY) not in valid.hashes}
 
 
-def _end_unless_updated(session: SessionBase, valid: set[str]) -> Reason:
+def _end_unless_updated(session: SessionBase, valid: _Valid) -> Reason:
     """Ends the session after a password change, unless it already has the new password hash or a
     new token. Returns the reason for closing the socket."""
     core = session._core
@@ -71,13 +78,12 @@ def _end_unless_updated(session: SessionBase, valid: set[str]) -> Reason:
     if core.token:
         data = session._client._run(current.open(core.token))
     has_new_token = core.socket_access and core.socket_access.is_replaced
-    if data.get(auth.HASH_SESSION_KEY) in valid or has_new_token:
+    if data.get(auth.HASH_SESSION_KEY) in (valid.hashes or ()) or has_new_token:
         return "reauth"
     token = current.token
     session._client._run(current.log_out())
     if token:
-        detail = PASSWORD_CHANGED if valid else "user deleted or inactive"
-        session._client._run(core.store.explain(token, detail))
+        session._client._run(core.store.explain(token, valid.detail))
     return "ended"
 
 

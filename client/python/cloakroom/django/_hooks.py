@@ -19,7 +19,7 @@ from .._errors import Error, RefreshPending
 from .._history import label_of
 from .._redis_py import CLIENT_ERRORS
 from .._state import LOGGED_IN, SUPERSEDED
-from . import _passive
+from . import _accounts, _passive  # noqa: F401
 from ._passwords import keep_later_hash
 from ._requests import add_headers, header_finder, response_with
 from ._session import SessionStore
@@ -118,6 +118,8 @@ def _process_request(self: Any, request: Any) -> Any:
 def _save(layer: Any, session: SessionStore, request: Any, response: Any) -> Any:
     """Runs Django's own `process_response`, which saves the session and sets its cookie."""
     try:
+        if response.status_code < 500:  # Django reads the cookie's lifetime before it saves.
+            session._store_deferred_login()
         if session._core.must_end_copies:
             session._write_django_session(session._core.end_copies)
         if _passive.stays_passive(session):

@@ -7,7 +7,7 @@ The login replaces a visitor's key anyway, so `cycle_key` leaves that to it. No 
 receive a key in between, but the server would remember it for as long as the session lasts.
 
 An impersonation begins and ends with `auth.login` too. There `flush` keeps the stored session, and
-`_login` switches its user.
+`_login` switches its user. If a plugin may still set its key, that waits for the next save.
 """
 
 import copy
@@ -43,10 +43,35 @@ class Logins(SessionBase):  # type: ignore[misc]
     _logged_in_at = 0.0  # When `_login` has stored a visitor's login, until the next save.
 
     def _login(self) -> None:
-        """Saves a login. As in Django, a user who logs in again keeps the session key."""
+        """Saves a login, or defers it."""
         core = self._opened()
+        core.is_login_deferred = False
         if self._is_switch():
             return self._switch()
+        # The view gets the session that Django's flush would leave.
+        if self._is_flush_pending:
+            self._session.pop(EXPIRY, None)
+        core.store.copy_impersonator({}, self._session)
+        if core.store.user_of(self._session) != core.user and core.defer_login(self._session):
+            core.has_assigned_impersonator = True  # If the key comes back, even with its old value.
+        else:
+            self._log_in_user()
+
+    def _store_deferred_login(self) -> None:
+        core = self._core
+        if not core.is_login_deferred:
+            return
+        is_switch = core.names_switch(self._session, is_login=True)
+        core.is_login_deferred = False
+        if not is_switch:
+            return self._log_in_user()
+        if EXPIRY in (stored := native(core.stored())):
+            self._session.setdefault(EXPIRY, stored[EXPIRY])
+        self._switch()
+
+    def _log_in_user(self) -> None:
+        """As in Django, a user who logs in again keeps the session key."""
+        core = self._core
         if self._is_flush_pending:
             self._complete_flush()
         user = core.store.user_of(self._session)
@@ -95,7 +120,8 @@ class Logins(SessionBase):  # type: ignore[misc]
         """Whether the login that is about to flush the session can turn out to be a switch."""
         core = self._opened()
         has_key = core.store.impersonator in self._session
-        return bool(core.user and (has_key or core.returning_user or is_called_by_hijack()))
+        return core.may_defer_login or bool(
+            core.user and (has_key or core.returning_user or is_called_by_hijack()))
 
     def _flush_for_switch(self) -> None:
         """Empties the data, apart from the impersonator and his lifetime."""
@@ -106,7 +132,7 @@ class Logins(SessionBase):  # type: ignore[misc]
 
     def _complete_flush(self) -> None:
         """The login is no switch, so the previous session ends, and none of its data stay."""
-        login = {key: value for key, value in self._session.items() if key != EXPIRY}
+        login = dict(self._session)
         self._end(REPLACED_BY_LOGIN)
         self.update(login)
 

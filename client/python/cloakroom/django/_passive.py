@@ -1,18 +1,24 @@
 """Finds out whether a request is passive. Middleware may read the session before Django has found
-the view, so such a request is undecided until then."""
+the view, so such a request is undecided until then.
+
+A router or decorator may hide the marked function inside of that view. The request then stays
+undecided until that function runs, or else until the response.
+"""
 
 import asyncio
 import contextlib
 import functools
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from typing import Any, TypeVar, cast
 
 from django.core.handlers.base import BaseHandler
 from django.urls import get_resolver
 
 from .. import _activity
-from .._activity import ORDINARY, PASSIVE, UNDECIDED, Activity, activity_of
+from .._activity import ORDINARY, PASSIVE, UNDECIDED, activity_of
+from .._context import shared
+from .._errors import log
 from ._old import storable
 from ._session import SessionStore
 from ._settings import option
@@ -27,15 +33,40 @@ def passive(view: View) -> View:
     if inspect.isclass(view):
         raise TypeError('passive takes a function. For a class, use method_decorator(passive, '
                         'name="dispatch")')
+    _activity.check_view(view)
+    if _is_registered(view):
+        log().warning("The mark passive has no effect on %s, which a router has already taken. Put "
+                      "it below the router's decorator", view.__qualname__)
 
     def call(*args: Any, **kwargs: Any) -> Any:
+        _enter_passive_view()
         return view(*args, **kwargs)
 
     async def acall(*args: Any, **kwargs: Any) -> Any:
+        _enter_passive_view()
         return await view(*args, **kwargs)
 
     wrapper = acall if inspect.iscoroutinefunction(view) else call
     return cast(View, _activity.passive(functools.wraps(view)(wrapper)))
+
+
+def _is_registered(view: Callable[..., Any]) -> bool:
+    """Whether a function has an attribute that leads back to it, as a router's decorator leaves.
+    That does not matter for a method, which is looked up in its class."""
+    if not inspect.isfunction(view) or "." in view.__qualname__.rpartition("<locals>.")[2]:
+        return False
+    return view in _activity.held_functions(vars(view).values(), in_objects=True)
+
+
+def _enter_passive_view() -> None:
+    state = shared()
+    if not isinstance(state, RequestState):
+        return
+    session = getattr(state.request, "session", None)
+    if state.ordinary_view:
+        _activity.warn_of_hidden_mark(state.ordinary_view)
+    elif isinstance(session, SessionStore) and state.request.resolver_match:
+        session._core.decide(PASSIVE)
 
 
 @functools.cache
@@ -78,10 +109,16 @@ def finish(session: SessionStore) -> None:
         session._client._run(core.extend())
 
 
-def _decide(session: SessionStore, activity: Activity) -> None:
+def _decide(session: SessionStore, state: RequestState, view: object, method: str) -> None:
     core = session._core
-    if activity is ORDINARY and getattr(core.context, "awaits_save", False):
-        return
+    activity = activity_of(view, method)
+    if activity is ORDINARY:
+        if isinstance(view, Hashable) and _activity.hides_mark(view, method, True):
+            state.awaits_save = True
+        else:
+            state.ordinary_view = view
+        if state.awaits_save:
+            return session._extend_in_time()
     core.decide(activity)
     if core.due_within_s is None:
         return
@@ -99,8 +136,9 @@ def _decide(session: SessionStore, activity: Activity) -> None:
 def _resolve_request(self: Any, request: Any) -> Any:
     match = _django_resolve_request(self, request)
     session = getattr(request, "session", None)
-    if isinstance(session, SessionStore) and session._core.activity is UNDECIDED:
-        _decide(session, activity_of(match.func, request.method))
+    if isinstance(session, SessionStore) and isinstance(session._core.context, RequestState):
+        if session._core.activity is UNDECIDED or session._core.early_changes:
+            _decide(session, session._core.context, match.func, request.method)
     return match
 
 

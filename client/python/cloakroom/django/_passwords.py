@@ -1,10 +1,11 @@
-"""Saving a new password logs the user's other devices out, and counts as a password check."""
+"""Saving a new password logs the user's other devices out, and counts as a password check.
+Saving an unusable one only logs them out."""
 
+import functools
 from typing import Any
 
 from django.contrib import auth
 from django.db import transaction
-from django.db.models.signals import post_save
 
 from .._clock import monotonic
 from .._errors import Error, warn
@@ -16,6 +17,7 @@ from ._settings import cloakroom, is_engine, option
 from ._visit import auth_id, record_password_check
 
 _STORE_ERRORS: tuple[type[Exception], ...] = (Error, *CLIENT_ERRORS)
+_UNUSABLE = "_cloakroom_unusable"  # An attribute of a user: the unsaved hash that nothing matches.
 
 
 def _own_sessions(user: str) -> list[SessionStore]:
@@ -35,22 +37,34 @@ def _end_other_devices(user: str) -> None:
         warn("Cannot end a user's other sessions after a password change", error)
 
 
-def _saves_new_password(instance: Any, update_fields: Any) -> bool:
-    if getattr(instance, "_password", None) is None:  # A rehash leaves `_password` unset.
-        return False
-    if not isinstance(instance, auth.get_user_model()):
-        return False
-    return update_fields is None or "password" in update_fields
+@functools.cache
+def watch_unusable_passwords() -> None:
+    """Unlike `set_password`, `set_unusable_password` leaves no sign that the hash is a new one."""
+    from django.contrib.auth.base_user import AbstractBaseUser
+    set_unusable = AbstractBaseUser.set_unusable_password
+
+    def set_unusable_password(user: Any) -> None:
+        set_unusable(user)
+        vars(user)[_UNUSABLE] = user.password
+
+    AbstractBaseUser.set_unusable_password = functools.wraps(set_unusable)(set_unusable_password)
 
 
-def _user_saved(instance: Any, created: bool, using: str, update_fields: Any, **_: Any) -> None:
-    if not _saves_new_password(instance, update_fields) or not is_engine():
+def password_saved(instance: Any, created: bool, using: str, update_fields: Any, **_: Any) -> None:
+    if update_fields is not None and "password" not in update_fields:
         return
-    record_password_check(instance, monotonic())
+    is_new = getattr(instance, "_password", None) is not None  # A rehash leaves `_password` unset.
+    unusable = vars(instance).pop(_UNUSABLE, None)
+    if not (is_new or unusable and unusable == instance.password):
+        return
+    if not isinstance(instance, auth.get_user_model()) or not is_engine():
+        return
+    if is_new:
+        record_password_check(instance, monotonic())
     if created:
         return
     user = auth_id(instance)
-    for session in _own_sessions(user):
+    for session in _own_sessions(user) if is_new else ():
         session._new_password = NewPassword(instance, using)
     # Imported late, because Django's apps must be loaded first.
     from django.contrib.auth.base_user import AbstractBaseUser
@@ -71,6 +85,3 @@ def keep_later_hash(session: SessionStore) -> None:
     rows = type(saved.user)._base_manager.using(saved.database).filter(pk=saved.user.pk)
     if rows.values_list("password", flat=True).first() != saved.user.password:
         session[auth.HASH_SESSION_KEY] = core.stored().get(auth.HASH_SESSION_KEY)
-
-
-post_save.connect(_user_saved)

@@ -110,12 +110,15 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
 
     def _open(self, key: str) -> Data:
         data = self._client._run(self._core.open(key))
-        state = self._core.context
-        if isinstance(state, RequestState) and state.awaits_save and not state.timer:
-            state.timer = extend_in_time(self._core, self._client)
+        self._extend_in_time()
         if self._core.token != key:
             self._session_key = self._core.token
         return native(data)
+
+    def _extend_in_time(self) -> None:
+        state = self._core.context
+        if isinstance(state, RequestState) and state.awaits_save and not state.timer:
+            state.timer = extend_in_time(self._core, self._client)
 
     def _reload(self, key: str) -> Data:
         """Reads a user's session again, and brings the cached data up to date."""
@@ -154,6 +157,7 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
 
     def create(self) -> None:
         self._core.require_cookie()
+        self._store_deferred_login()
         self._run_device_check()
         self._get_session(no_load=True)
         # As in Django, `create` leaves the session of the request's cookie valid.
@@ -221,6 +225,18 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
         self._drop()
         if users_token and detail:
             self._client._run(self._core.store.explain(users_token, detail))
+
+    def _continue_anonymously(self) -> None:
+        """This request has ended its own login, so a save would fail. What the request has changed,
+        such as a farewell message, goes into a new session."""
+        core = self._core
+        data = storable(self._session)
+        if core.store.user_of(data) != core.shown_user:
+            return  # Another login is about to replace the session.
+        unsaved = {key: self[key] for key in data if core.changes_key(key, data)}
+        core.has_ended = True
+        self._drop()
+        self.update(unsaved)
 
     def cycle_key(self) -> None:
         # `update_session_auth_hash` calls this after a password change, which is a login.
@@ -356,6 +372,7 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
                               revert: bool = False) -> None:
         """Runs a write. A refused login discards the unsaved changes. With `revert`, any failure
         does, so that they are not stored under the old session key."""
+        self._store_deferred_login()
         core = self._opened()
         data = storable(self._session)
         if not core.meta and core.names_new_user(data):  # A login without `auth.login`.
@@ -400,8 +417,9 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
         return self._core
 
     def _store_login(self) -> None:
-        if self._opened().names_new_user(self._session):
+        if self._opened().names_new_user(self._session) and not self._core.is_login_deferred:
             self._login()
+        self._store_deferred_login()
 
     def _core_for_asking(self) -> RequestSession:
         is_unread = not hasattr(self, "_session_cache")

@@ -25,7 +25,7 @@ from .._codec import Codec, Data, plain_json
 from .._devices import Devices, device_meta
 from .._errors import log
 from .._history import checked_label
-from .._impersonation import checked_key
+from .._impersonation import checked_impersonator
 from .._migration import TakeOver, check_not_removed, take_over_options
 from .._store import Store
 from .._tokens import TokenForm
@@ -132,16 +132,28 @@ def _label(data: Data) -> str:
     return label_in(option("LABEL"), data)
 
 
+def _impersonator() -> object:
+    """Returns the option IMPERSONATOR, with a dotted path replaced by its function."""
+    given = option("IMPERSONATOR")
+    if not (isinstance(given, tuple | list) and len(given) == 2 and isinstance(given[1], str)):
+        return given
+    try:
+        return given[0], import_string(given[1])
+    except ImportError as error:
+        raise ValueError(f"the function of IMPERSONATOR cannot be imported: {error}") from error
+
+
 def _store(codec: Codec) -> Store:
     try:
         checked_predicate(option("PASSIVE"), "PASSIVE")
         checked_label(option("LABEL"), "LABEL")
-        impersonator = checked_key(option("IMPERSONATOR"), [option("USER"), *_RESERVED],
-                                   "IMPERSONATOR")
+        key, find_employee = checked_impersonator(_impersonator(), [option("USER"), *_RESERVED],
+                                                  "IMPERSONATOR")
     except (TypeError, ValueError) as error:
         raise ImproperlyConfigured(f"In CLOAKROOM, {error}") from None
     return Store(option("NAMESPACE"), option("USER"), codec, _secret_key, tokens=_KEYS,
-                 impersonator=impersonator, plugin_keys=[_HIJACK_KEY], label=_label)
+                 impersonator=key, find_employee=find_employee, plugin_keys=[_HIJACK_KEY],
+                 label=_label)
 
 
 @functools.cache

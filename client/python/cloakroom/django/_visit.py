@@ -33,13 +33,14 @@ class RequestState(Context):
     # For each user, when the password that this request knows was still valid.
     valid_passwords: Mapping[str, float] = {}
     awaits_save = False  # Whether only the save can tell that the request is not passive.
+    ordinary_view: object = None  # The request's view, if it neither has nor hides the mark.
     timer: threading.Timer | None = None  # Extends the session if such a request is slow.
     _has_asked_meta = False
 
     def __getstate__(self) -> dict[str, Any]:
         """Copies and pickles of a session contain neither the request nor a hash."""
         return {key: value for key, value in vars(self).items()
-                if key not in ("request", "hashes", "timer")}
+                if key not in ("request", "hashes", "timer", "ordinary_view")}
 
     def device_meta(self, cookie: str) -> Mapping[str, str]:
         """Asks META only once, because it may read the session that is about to migrate."""

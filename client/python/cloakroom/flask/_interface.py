@@ -20,7 +20,7 @@ from .._devices import device_meta
 from .._errors import REFUSED_LOGINS, NoSession, RefreshPending, warn_of_dropped_save
 from .._format import EXPIRES
 from .._history import Label, checked_label
-from .._impersonation import checked_key
+from .._impersonation import Impersonator, checked_impersonator
 from .._migration import TakeOver, check_not_removed, take_over_options
 from .._presented import PresentedTokens
 from .._socket_access import SocketAccess
@@ -77,7 +77,8 @@ class CloakroomInterface(SessionInterface):
                       `report_only`, `max_age`, `path`, `cookie` and `allowed_refresh_initiators`
     record_addresses  lets a session keep the recent values of the meta `ip`
     bearer            lets clients other than browsers exchange the id in headers
-    impersonator      the key of the session that names an employee while he acts as its user
+    impersonator      the key of the session that names an employee while he acts as its user, or a
+                      pair of that key and a function that turns its value into his id
     passive           a function of the request that tells whether it is passive
     label             what operators see beside a user's id: an attribute or a function of
                       Flask-Login's user, or else a key or a function of the session
@@ -91,7 +92,7 @@ class CloakroomInterface(SessionInterface):
                  skip: Callable[[Request], object] | None = None,
                  bind_to_device: bool | Mapping[str, Any] = False, record_addresses: bool = False,
                  bearer: bool = False, take_over: Mapping[str, Any] | None = None,
-                 impersonator: str | None = None,
+                 impersonator: Impersonator | None = None,
                  passive: Callable[[Request], object] | None = None,
                  label: Label | None = None, **unknown: NoReturn) -> None:
         for name in unknown:
@@ -109,8 +110,9 @@ class CloakroomInterface(SessionInterface):
         self._accepts_bearer = checked(bearer)
         self._id_headers = ["Cookie", "Authorization"] if bearer else ["Cookie"]
         self._switched_at, self._keep_old = take_over_options(take_over)
+        key, find_employee = checked_impersonator(impersonator, [user, *_RESERVED])
         self._store = Store(namespace, user, codec(serializer), _secret_key, [EXPIRES],
-                            impersonator=checked_key(impersonator, [user, *_RESERVED]),
+                            impersonator=key, find_employee=find_employee,
                             label=functools.partial(label_in, checked_label(label)))
         self.cloakroom._rules = Rules(self._store, _RESERVED, reads_prolong=_reads_prolong)
         self._device_options = device_options(bind_to_device, record_addresses)
@@ -234,6 +236,7 @@ class CloakroomInterface(SessionInterface):
         # lost reply, that save could repeat the failed login, or go to an id that is gone.
         has_failed = core.state is UNKNOWN or PENDING in session._request.environ
         try:
+            session._store_deferred_login()
             if core.must_end_copies:
                 self.cloakroom._run(core.end_copies(session))
             if session._is_worth_storing() and not has_failed:

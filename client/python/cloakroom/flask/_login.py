@@ -16,9 +16,11 @@ from itsdangerous import want_bytes
 from .. import _markers
 from .._activity import PASSIVE
 from .._codec import Data
-from .._errors import Blocked, Revoked, SessionLimit, log
+from .._errors import (REFUSED_LOGINS, Blocked, NoSession, Revoked, SessionLimit, log,
+                       warn_of_dropped_save)
 from .._history import Label, label_of
 from .._state import ENDED
+from ._refusals import replace_page
 from ._session import REMEMBER, CloakroomSession, seconds
 
 # The request attribute that holds a socket's real session. By default, Flask-SocketIO gives event
@@ -114,6 +116,12 @@ class RememberMe:
     def before_response(self, response: Any) -> Any:
         """Runs before Flask-Login sets or deletes its "remember me" cookie."""
         session = self._session
+        try:  # That cookie depends on whether the login is a switch, or is refused.
+            session._store_deferred_login()
+        except REFUSED_LOGINS as refusal:
+            replace_page(session._app, response, refusal)
+        except NoSession:
+            warn_of_dropped_save()
         is_impersonating = session._core.acting_as and "_user_id" in session
         if is_impersonating or session._stays_passive():
             self._leave_remember_cookie()
@@ -156,9 +164,25 @@ class RememberMe:
         session._login()
 
     def logged_in(self) -> None:
-        """Stores the login within `login_user`, where the view can still catch a refusal."""
+        """Stores the login within `login_user`, where the view can still catch a refusal, unless a
+        plugin may still set its key."""
+        if self._is_switch() or not self._session._core.defer_login(self._session):
+            self.store_login()
+
+    def _is_switch(self) -> bool:
+        """If the impersonator's key cannot be read, discards the login, which Flask would save with
+        its error page."""
         session = self._session
-        if session._core.names_switch(session, is_login=True):
+        session._core.is_login_deferred = False
+        try:
+            return session._core.names_switch(session, is_login=True)
+        except Exception:
+            session._discard_changes()
+            raise
+
+    def store_login(self) -> None:
+        session = self._session
+        if self._is_switch():
             return self._switch()
         had_restarted = self._browser_has_restarted
         is_new_user = session._core.names_new_user(session) or session._core.acting_as
@@ -176,6 +200,7 @@ class RememberMe:
         self._record_device()
 
     def logged_out(self) -> None:
+        self._session._core.is_login_deferred = self._session._logging_in = False
         self._old_login_at = None
         self._browser_has_restarted = False
         self._session.pop(REMEMBER, None)

@@ -8,7 +8,7 @@ import flask
 from flask import Flask, Request, Response
 
 from .. import _activity
-from .._activity import ORDINARY, View, activity_of
+from .._activity import ORDINARY, View, visible_activity_of
 from .._calls import Cloakroom
 from .._core import RequestSession
 from .._timer import extend_in_time
@@ -30,7 +30,7 @@ def await_view(request: Request, core: RequestSession, client: Cloakroom,
     awaits_save  only the save can tell that the request is ordinary
     """
     def decide(view: object) -> None:
-        activity = activity_of(view, request.method)
+        activity = visible_activity_of(view, request.method)
         if activity is not ORDINARY or not awaits_save:
             core.decide(activity)
             client._run(core.extend())

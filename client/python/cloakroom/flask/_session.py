@@ -41,6 +41,8 @@ class LoginState(Protocol):
 
     def storable(self, data: Data) -> Data: ...
 
+    def store_login(self) -> None: ...
+
 
 class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
     """The type of `flask.session` when CloakroomInterface is in use."""
@@ -179,6 +181,10 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
         if was_visitor:
             self._client._run(core.mark_anonymous_login())
 
+    def _store_deferred_login(self) -> None:
+        if self._core.is_login_deferred and self._remember_me:
+            self._remember_me.store_login()
+
     def _replace_id(self, operation: Callable[[Data], Plan[None]]) -> None:
         self._write_flask_session(operation, new_cookie=True, revert_on=(Exception,))
 
@@ -217,6 +223,7 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
                              revert_on: tuple[type[Exception], ...] = ()) -> None:
         """Runs a write, and discards the unsaved changes on any error in `revert_on`. Flask saves
         even after an error, which would store data meant for a new session id under the old id."""
+        self._store_deferred_login()
         core = self._opened()
         expires = self._next_expiry(new_cookie) if core.can_send_cookie else self._expires
         core.auth_at = self.auth_at
@@ -273,6 +280,7 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
         return self._core
 
     def _store_login(self) -> None:
+        self._store_deferred_login()
         if self._opened().names_new_user(self):
             self._commit()
 
