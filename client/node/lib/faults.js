@@ -25,4 +25,21 @@ const markOf = (error) => marks.get(error);
 const isTimeout = (error) => (
   /timed out/i.test(error?.message) || error?.constructor?.name === 'TimeoutError');
 
-module.exports = { failAs, isTimeout, markOf };
+// How the libraries and this package report that the peer has closed an open connection.
+const CLOSED = /closed before the reply|closed unexpectedly|^Connection is closed|ECONNRESET|EPIPE/;
+
+/** @param {any} error */
+const isClosedByPeer = (error) => !markOf(error) && CLOSED.test(error?.message);
+
+const PROXY_HINT = "A proxy that passes only Redis's commands, such as twemproxy, cannot serve "
+  + 'this store';
+
+/** Adds PROXY_HINT to an error, which several commands may share. @param {any} error */
+function hintAtProxy(error) {
+  const { message, stack } = Object(error);
+  if (typeof message !== 'string' || message.endsWith(PROXY_HINT)) return;
+  const longer = `${message.replace(/\.$/, '')}. ${PROXY_HINT}`;
+  Object.assign(error, { message: longer, stack: stack?.replace(message, () => longer) });
+}
+
+module.exports = { PROXY_HINT, failAs, hintAtProxy, isClosedByPeer, isTimeout, markOf };

@@ -2,6 +2,7 @@
 'use strict';
 const { driverOf, isErrorReply } = require('./clients');
 const { Connection } = require('./connection');
+const { PROXY_HINT, hintAtProxy, isClosedByPeer } = require('./faults');
 const { redact } = require('./redact');
 const { singleton } = require('./singleton');
 
@@ -71,6 +72,8 @@ const NEEDS_UPGRADE = 'This needs Cloakroom 0.7.0 or later on all nodes';
 const UNSUPPORTED = /^(PARTIAL [^:]*: )?ERR (unknown (option|command) |.* version 0\.[2-7]\.0 on)/;
 // Unlike Redis, Cloakroom quotes no arguments of an unknown command of its own families.
 const QUOTES_NOTHING = /, with args beginning with: ?(\(redacted\))?$/;
+// Envoy sends this without an error code.
+const REFUSED_BY_PROXY = /^(ERR )?unsupported command/i;
 
 /**
  * Adds the remedy to the error of a server that lacks one of Cloakroom's commands or options.
@@ -78,12 +81,13 @@ const QUOTES_NOTHING = /, with args beginning with: ?(\(redacted\))?$/;
  * @param {string} message the same without secrets
  */
 function withRemedy([name, ...args], reply, message) {
+  if (REFUSED_BY_PROXY.test(reply)) return `${message}. ${PROXY_HINT}`;
   if (!name.includes('.') || !UNSUPPORTED.test(reply)) return message;
   const isCloakroom = !reply.startsWith('ERR unknown command')
     || (args.length > 0 && QUOTES_NOTHING.test(reply));
   if (isCloakroom) return `${message}. ${NEEDS_UPGRADE}`;
   return `ERR this is not a Cloakroom server: like Redis and Valkey it lacks ${name}. `
-    + "Start cloakroom-server and give the store's client its address";
+    + `Start cloakroom-server and give the store's client its address. ${PROXY_HINT}`;
 }
 
 /**
@@ -102,8 +106,11 @@ function sender(client) {
     return connection.send(key?.toString(), command, recognize).catch((cause) => {
       const reply = cause?.message;
       redact(cause, key?.toString(), command);
-      if (!isErrorReply(cause)) throw cause;
-      throw new CloakroomError(withRemedy(command, reply, cause.message), { cause });
+      if (isErrorReply(cause)) {
+        throw new CloakroomError(withRemedy(command, reply, cause.message), { cause });
+      }
+      if (isClosedByPeer(cause) || REFUSED_BY_PROXY.test(reply)) hintAtProxy(cause);
+      throw cause;
     });
   };
 }

@@ -4,7 +4,7 @@
 'use strict';
 const { setMaxListeners } = require('node:events');
 const { setImmediate, sleep } = require('./clock');
-const { failAs } = require('./faults');
+const { failAs, hintAtProxy, isClosedByPeer } = require('./faults');
 
 /** @import { Driver } from './clients' */
 /**
@@ -75,11 +75,18 @@ function withSpare(client, library) {
 
   /** @param {Slot} slot */
   async function connect(slot) {
+    let isAccepted = false;
+    /** The first error, which the result of `connect` may hide. @type {unknown} */
+    let cause;
     try {
-      slot.client = duplicate().on('error', () => {});
+      slot.client = duplicate().on('connect', () => { isAccepted = true; })
+        .on('error', (/** @type {unknown} */ error) => { cause ??= error; });
       await slot.client.connect();
       if (slot !== current) close(slot.client);
     } catch (error) {
+      // A proxy may close the connection on the client's own first commands. The libraries then
+      // fail with the same error as for a refused connection.
+      if (isAccepted && isClosedByPeer(cause ?? error)) hintAtProxy(error);
       close(slot.client);
       await sleep(RECONNECT_PAUSE_MS); // The commands that arrive meanwhile share this failure.
       throw error;

@@ -1,12 +1,14 @@
 // Tests that error messages are clear and contain no secrets.
 'use strict';
 const assert = require('node:assert/strict');
+const { once } = require('node:events');
+const net = require('node:net');
 const { test } = require('node:test');
 const { inspect } = require('node:util');
 const { CloakroomStore, DropInStore, Users } = require('cloakroom-session');
 const { Sessions } = require('cloakroom-session/core');
 const { FaultProxy, refuse } = require('./proxy');
-const { CLIENTS, connect } = require('./server');
+const { CLIENTS, connect, freePort } = require('./server');
 
 const ID = 'SECRET-of-a-live-session-0123456789';
 const TOO_OLD = /^(ERR|PARTIAL) .*\. This needs Cloakroom 0\.7\.0 or later on all nodes$/;
@@ -26,7 +28,7 @@ for (const kind of Object.keys(CLIENTS)) {
       [store.get(ID), store.set(ID, { cart: 1 }), store.destroy(ID), store.length(),
         store.updateAllDevices(1, { cart: 1 })]));
     await Promise.all([...calls, session.login('ana'), new Users(client, 'shop').get(1)]
-      .map((call) => assertFails(call, /is not a Cloakroom server/)));
+      .map((call) => assertFails(call, /is not a Cloakroom server.* proxy /)));
   });
 
   test(`errors hold no session id with ${kind}`, async (t) => {
@@ -37,6 +39,7 @@ for (const kind of Object.keys(CLIENTS)) {
       ['SESSION.LOAD', 'LOADING the data', /^LOADING the data$/],
       ['SESSION.LOAD', `ERR a proxy quotes ${ID}`, /quotes \(redacted\)/],
       ['SESSION.LOAD', "ERR unknown command 'x', with args beginning with: 'SECRET", /not a Cloak/],
+      ['SESSION.LOAD', "ERR unsupported command 'x'", /^ERR unsupported command 'x'\. A proxy/],
       ['SESSION.LOAD', "ERR unknown command 'x', with args beginning with: (redacted)", TOO_OLD],
       ['SESSION.LOAD', "ERR unknown option 'WITHTTL', must be one of: JOINED", TOO_OLD],
       ['SESSION.LOAD', 'ERR SESSION.LOAD needs version 0.4.0 on all nodes: upgrade a:1', TOO_OLD],
@@ -47,6 +50,43 @@ for (const kind of Object.keys(CLIENTS)) {
     }
   });
 }
+
+/** Starts a server that answers OK to each command, unless `fault` matches it. */
+async function pickyServer(t, pattern, fault) {
+  const server = net.createServer((socket) => socket.on('error', () => {}).on('data', (bytes) => {
+    for (const command of String(bytes).split(/^(?=\*\d+\r\n)/m)) {
+      if (pattern.test(command)) return fault(socket);
+      socket.write('+OK\r\n');
+    }
+  })).listen(0, '127.0.0.1');
+  t.after(() => server.close());
+  await once(server, 'listening');
+  return server.address().port;
+}
+
+test('errors name a proxy if the connection closes without a reply, not if it is refused',
+  async (t) => {
+    const close = (socket) => void socket.end();
+    const unsupported = refuse("unsupported command 'SESSION.LOAD'");
+    const host = '127.0.0.1';
+    const failures = [];
+    for (const [port, hints] of [[await pickyServer(t, /SESSION\./, close), 1],
+      [await pickyServer(t, /./, close), 1], [await pickyServer(t, /SESSION\./, unsupported), 1],
+      [await freePort(), 0]]) {
+      const nodeRedis = require('redis-5').createClient({ socket: { host, port } });
+      nodeRedis.on('error', () => {}).connect().catch(() => {});
+      const ioredis = new (require('ioredis-5'))({ host, port }).on('error', () => {});
+      t.after(() => [nodeRedis.destroy(), ioredis.disconnect()]);
+      for (const client of [nodeRedis, ioredis]) {
+        const reading = new DropInStore({ client, namespace: 'shop' }).get(ID);
+        failures.push(assert.rejects(reading, ({ message }) => {
+          assert.equal(message.split('A proxy').length - 1, hints, message);
+          return true;
+        }));
+      }
+    }
+    await Promise.all(failures);
+  });
 
 test('a refused option fails the call, which is not repeated without it', async (t) => {
   const proxy = new FaultProxy();
