@@ -7,12 +7,13 @@ declare namespace cloakroom {
   export type Options = AdapterOptions<Request>;
   /**
    * Opens the session of the request's cookie, runs the handler, stores the changes, and adds the
-   * cookie to the response. `ip` is the client's address, for the list of devices.
+   * cookie to the response. `ip` is the client's address, for the list of devices. `passive`
+   * marks this request, as the option of that name would.
    */
   export type Wrapper = (
     request: Request,
     handler: (session: Session) => Response | Promise<Response>,
-    client?: { ip?: string },
+    client?: { ip?: string; passive?: boolean },
   ) => Promise<Response>;
   export type WithSession = Wrapper & { sessions: Sessions };
   export { cloakroom, cloakroom as default };

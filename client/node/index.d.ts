@@ -35,13 +35,23 @@ export interface TakeOver {
   };
 }
 
+/** A session key, or the path of a nested one: `['auth', 'employeeId']`. */
+export type SessionKey = string | readonly string[];
+
+/**
+ * The session key that holds an employee's id while he impersonates the session's user. If the key
+ * holds something else, `id` finds his id in its value. With `id`, the key may also be set after
+ * Passport's login of the customer, so a login over another user's session waits for the save.
+ */
+export type ImpersonatorOption =
+  SessionKey | { key: SessionKey; id(value: any): Id | null | undefined };
+
 export interface StoreOptions extends WatchOptions, DeviceOptions {
   client: Client;
   namespace: string;
   /** Returns the logged-in user, if any. The default reads Passport's user. */
   user?: (session: Partial<SessionData>) => Id | null | undefined;
-  /** The session key that holds an employee's id while he impersonates the session's user. */
-  impersonator?: string;
+  impersonator?: ImpersonatorOption;
   /** Returns the label of a user who logs in. `req` is missing if a session is saved by its id. */
   label?(session: Partial<SessionData>, req: Request): Label | Promise<Label>;
   /** Returns metadata for the device list. Default: `agent` and `ip`. */
@@ -126,7 +136,7 @@ export interface DropInOptions {
   /** Returns a session's user, which enables the device methods and session limits. */
   user?: (session: any) => string | number | null | undefined;
   /** `impersonator` and `label` work as in CloakroomStore, and need `user`. */
-  impersonator?: string;
+  impersonator?: ImpersonatorOption;
   label?(session: any, req: any): Label | Promise<Label>;
   /** Returns metadata for the device list. Default: `agent` and `ip`. */
   meta?(req: any): Record<string, string | undefined>;

@@ -1,6 +1,6 @@
 // Compares the Better Auth plugin with the same application using database sessions.
 import assert from 'node:assert/strict';
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { oauthProvider } from '@better-auth/oauth-provider';
 import { betterAuth } from 'better-auth';
 import { memoryAdapter } from 'better-auth/adapters/memory';
 import { getSchema } from 'better-auth/db';
-import { admin, bearer, jwt, multiSession, twoFactor } from 'better-auth/plugins';
+import { admin, anonymous, bearer, jwt, multiSession, twoFactor } from 'better-auth/plugins';
 import { cloakroom } from 'cloakroom-session/better-auth';
 import { Sessions } from 'cloakroom-session/core';
 import { connect, connectWithLog } from './server.js';
@@ -46,7 +46,7 @@ function endingImpersonations(tables) {
 async function application(client, { plugins = [], label, ...options } = {}) {
   const store = client && cloakroom({ client, namespace: 'shop', label });
   const tables = { user: [], session: [], account: [], verification: [], twoFactor: [] };
-  for (const name of plugins.flatMap(({ schema }) => Object.keys(schema))) tables[name] = [];
+  for (const name of plugins.flatMap(({ schema }) => Object.keys(schema))) tables[name] ??= [];
   const deleted = [];
   const endImpersonations = endingImpersonations(tables);
   const auth = betterAuth({
@@ -515,6 +515,47 @@ test('Better Auth: logins have a label, and revocations a reason', async (t) => 
     await end();
     const { detail, meta } = await (await sessions.open(token)).whyEnded();
     assert.deepEqual([detail, meta.user_label], [reason, 'bob@example.org']);
+  }
+});
+
+test("Better Auth's calls that reset a password or remove a user give their reason", async (t) => {
+  const client = await connect(t);
+  const ids = { user: [...USERS] };
+  let resetToken;
+  const { browser } = await application(client, {
+    plugins: [anonymous()], databaseHooks: {}, user: { deleteUser: { enabled: true } },
+    emailAndPassword: {
+      enabled: true, revokeSessionsOnPasswordReset: true,
+      password: { hash: async (text) => text, verify: async () => true },
+      sendResetPassword: async ({ token }) => { resetToken = token; },
+    },
+    advanced: { database: { generateId: ({ model }) => ids[model]?.shift() ?? randomUUID() } },
+  });
+  const sessions = new Sessions({ client, namespace: 'shop' });
+  const root = browser('root');
+  await root.login('root');
+  const signUp = (call) => call('/sign-up/email',
+    { name: 'eve', email: `${randomUUID()}@example.org`, password: 'for the tests' });
+  const asGuest = (call) => call('/sign-in/anonymous', {});
+  const reset = async (call, { email }) => {
+    await call('/request-password-reset', { email });
+    return call('/reset-password', { token: resetToken, newPassword: 'for the tests' });
+  };
+  const byRoot = (path, body) => (_, { id }) => root(path, { userId: id, ...body });
+  for (const [reason, begin, end] of [
+    ['password changed', signUp, reset],
+    ['logged out everywhere', signUp, byRoot('/admin/revoke-user-sessions')],
+    ['user banned', signUp, byRoot('/admin/update-user', { data: { banned: true } })],
+    ['user deleted', signUp, byRoot('/admin/remove-user')],
+    ['user deleted', signUp, (call) => call('/delete-user', {})],
+    ['user deleted', asGuest, (call) => call('/delete-anonymous-user', {})],
+    ['user deleted', asGuest, (call) => call.login('ana')],
+  ]) {
+    const call = browser('a');
+    const { user } = (await begin(call)).body;
+    assert.equal((await end(call, user)).status, 200, String(end));
+    const details = (await sessions.endedDevices(user.id)).map(({ detail }) => detail);
+    assert.deepEqual([details, await sessions.devices(user.id)], [[reason], []], String(end));
   }
 });
 

@@ -7,7 +7,7 @@ const { CloakroomStore, DropInStore } = require('cloakroom-session');
 const { Sessions } = require('cloakroom-session/core');
 const { RedisStore } = require('connect-redis');
 const { connect } = require('./server');
-const { call, inTurn, put, site, user } = require('./site');
+const { call, inTurn, login, put, site, user } = require('./site');
 
 const DAY_MS = 86400000;
 const link = { args: ['--test-mode', 'yes'] };
@@ -105,13 +105,13 @@ test("CloakroomStore: the application's own get extends a session", async (t) =>
 });
 
 const FASTIFY = {
-  'the plugin': (app, client) => {
+  'the plugin': (app, client, options) => {
     app.register(require('cloakroom-session/fastify'),
-      { client, namespace: 'shop', maxAge: cookie.maxAge / 1000 });
+      { client, namespace: 'shop', maxAge: cookie.maxAge / 1000, ...options });
     return { route: { config: { passive: true } }, endsIn: (request) => request.session.endsIn() };
   },
-  DropInStore: (app, client) => {
-    const store = new DropInStore({ client, namespace: 'shop' });
+  DropInStore: (app, client, options) => {
+    const store = new DropInStore({ client, namespace: 'shop', ...options });
     app.register(require('@fastify/cookie')).register(require('@fastify/session'),
       { store, secret: 's'.repeat(32), cookie: { ...cookie, secure: false } });
     return { route: { onRequest: store.passive }, endsIn: (request) => store.endsIn(request) };
@@ -140,6 +140,113 @@ for (const [name, setUp] of Object.entries(FASTIFY)) {
     assert.deepEqual([(await visit('/?cart=2'))[1], await visit('/')], [1, [8, 0]]);
   });
 }
+
+/** Collects warnings, as in a process that has given none about passive requests. */
+function warningsOf() {
+  const forget = () => globalThis[Symbol.for('cloakroom-session passive warnings')].clear();
+  const given = [];
+  forget();
+  const take = () => {
+    forget();
+    return given.splice(0).map((text) => /passive.*(?:key (.*), so|no effect)/.exec(text))
+      .map((found) => found[1] ?? 'no effect');
+  };
+  return { take, warn: (text) => given.push(text) };
+}
+
+for (const Store of [CloakroomStore, DropInStore]) {
+  test(`${Store.name}: a passive request's change warns once, and names the key`, async (t) => {
+    const { take, warn } = warningsOf();
+    const { after, store } = await site(t,
+      { Store, user: (data) => data.passport?.user, warn, middleware: EAGER });
+    const passive = (req) => store.passive(req);
+    const save = (req) => call(req.session, 'save');
+    const regenerate = (req) => call(req.session, 'regenerate');
+    const ana = () => after(put({ cart: 1 }), login('ana'));
+    for (const quiet of [() => {}, save, login('ana'), login('bob'), (req) => call(req, 'logout'),
+      inTurn((req) => call(req, 'logout'), put({ flash: 'bye' })), regenerate,
+      (req) => call(req.session, 'destroy'), put({ passport: { user: 'bob' }, cart: 2 })]) {
+      await (await ana()).run(inTurn(passive, quiet));
+      await after(inTurn(passive, save));
+      assert.deepEqual(take(), [], String(quiet));
+    }
+    const seen = put({ seen: 'a value' });
+    const changes = [inTurn(passive, seen), inTurn(seen, passive), inTurn(seen, save, passive)];
+    if (store.increment) changes.push(inTurn(passive, (req) => store.increment(req, 'seen')));
+    for (const change of changes) {
+      await (await ana()).run(change);
+      await (await ana()).run(inTurn(passive, put({ other: 1 })));
+      assert.deepEqual(take(), ["'seen'"]);
+    }
+    await after(inTurn(passive, seen));
+    assert.deepEqual(take(), ["'seen'"], 'a new session');
+  });
+
+  test(`${Store.name}: a mark after the response says that it is too late`, async (t) => {
+    const { take, warn } = warningsOf();
+    const { after, store } = await site(t, { Store, user, warn });
+    await after(put({ userId: 'ana' }), (req, res) => {
+      res.json(null);
+      store.passive(req);
+    });
+    assert.deepEqual(take(), ['no effect']);
+  });
+}
+
+for (const [name, setUp] of Object.entries(FASTIFY)) {
+  test(`Fastify with ${name}: only a passive route's change warns`, async (t) => {
+    const { take, warn } = warningsOf();
+    const app = require('fastify')();
+    const { route } = setUp(app, await connect(t), { warn });
+    const pages = {
+      read() {},
+      write: (session) => { session.seen = Math.random(); },
+      logout: (session) => session.regenerate(),
+    };
+    app.get('/:page', route, async ({ params, session }) => String(
+      await pages[params.page](session)));
+    app.get('/', async ({ session }) => String(pages.write(session)));
+    const [{ name: key, value }] = (await app.inject('/')).cookies;
+    for (const page of ['', 'read', 'write', 'logout']) {
+      await app.inject({ url: `/${page}`, cookies: { [key]: value } });
+      assert.deepEqual(take(), page === 'write' ? ["'seen'"] : [], page);
+    }
+  });
+}
+
+test('Fastify with DropInStore: an early mark works, and the wrong one warns', async (t) => {
+  const { take, warn } = warningsOf();
+  const store = new DropInStore({ client: await connect(t), namespace: 'shop', warn });
+  const app = require('fastify')().addHook('onRequest', async (request) => {
+    if (request.url === '/early') store.passive(request);
+  }).register(require('@fastify/cookie')).register(require('@fastify/session'),
+    { store, secret: 's'.repeat(32), cookie: { ...cookie, secure: false } });
+  app.get('/early', async () => '').get('/', { config: { passive: true } }, async () => '');
+  const [{ name, value }] = (await app.inject('/')).cookies;
+  assert.deepEqual(take(), ['no effect']);
+  assert.deepEqual((await app.inject({ url: '/early', cookies: { [name]: value } })).cookies, []);
+});
+
+test('the Fetch wrapper takes the mark for one request', async (t) => {
+  const { take, warn } = warningsOf();
+  const withSession = require('cloakroom-session/fetch')(
+    { client: await connect(t), namespace: 'shop', warn });
+  const count = async (session) => Response.json(await session.increment('views'));
+  const visit = (headers, passive) => (
+    withSession(new Request('http://127.0.0.1/', { headers }), count, { passive }));
+  const first = await visit({}, false);
+  assert.deepEqual(take(), []);
+  await visit({ cookie: first.headers.get('set-cookie').split(';')[0] }, true);
+  assert.deepEqual(take(), ["'views'"]);
+  await assert.rejects(visit({}, () => false), /must be true or false/);
+});
+
+test('a store without the option passive says how to mark a request', async (t) => {
+  const options = { client: await connect(t), namespace: 'shop', passive: () => true };
+  assert.throws(() => new CloakroomStore(options), /store\.passive/);
+  assert.throws(() => new Sessions(options), /sessions\.open/);
+  assert.throws(() => require('cloakroom-session/better-auth')(options), /disableRefresh/);
+});
 
 test('the core: endsIn counts a cookie that ends before its session', async (t) => {
   const client = await connect(t, undefined, link);

@@ -36,6 +36,12 @@ const bound = new CloakroomStore({ client: new Redis(), namespace: 'shop', bindT
 express().use(bound.middleware({ secret: 's' })).get('/', async (req, res) => {
   res.json(req.wrongDevice ?? (await bound.devices(req))[0].addresses[0].seen.getTime());
 });
+for (const impersonator of ['sam', ['auth', 'sam'], { key: 'sam', id: (text: string) => text }]) {
+  new CloakroomStore({ client: new Redis(), namespace: 'shop', impersonator });
+  new DropInStore({ client: new Redis(), namespace: 'shop', impersonator });
+}
+// @ts-expect-error: the function needs its key
+new CloakroomStore({ client: new Redis(), namespace: 'shop', impersonator: { id: String } });
 // @ts-expect-error: only the managed store binds sessions
 new DropInStore({ client: new Redis(), namespace: 'shop', bindToDevice: true });
 new Server().on('connection', (socket) => store.closeWith(socket));

@@ -5,6 +5,8 @@ const { Reason } = require('../core/reasons');
 
 /** @typedef {{reason?: string, isPassive?: boolean}} Call */
 
+const DELETED = 'user deleted';
+
 /**
  * The reasons of the endpoints that end sessions, where they differ from the default.
  * @type {[RegExp, string][]}
@@ -13,7 +15,7 @@ const REASONS = [
   [/^\/revoke-other-sessions$/, Reason.OTHER_DEVICES],
   [/\/(change|reset|set-user)-password$/, Reason.PASSWORD],
   [/^\/admin\/(ban|update)-user$/, 'user banned'],
-  [/^\/(admin\/remove|delete)-user\b/, 'user deleted'],
+  [/^\/(admin\/remove|delete|delete-anonymous)-user\b/, DELETED],
 ];
 
 /** @type {AsyncLocalStorage<Call>} */
@@ -25,11 +27,16 @@ const currentCall = () => calls.getStore() ?? {};
 /** @template T @param {Call} call @param {() => T} work */
 const runAs = (call, work) => calls.run(call, work);
 
-/** Describes a request of an endpoint. A reason that the application has given wins.
- * @param {{path?: string, query?: any}} request @returns {Call} */
-function callOf({ path = '', query }) {
-  const reason = currentCall().reason ?? REASONS.find(([paths]) => paths.test(path))?.[1];
-  return { reason, isPassive: Boolean(query?.disableRefresh) };
+/**
+ * Describes an endpoint's calls of the internal adapter, by their names. Any endpoint or hook may
+ * delete a user. A reason that the application has given wins.
+ * @param {{path?: string, query?: any}} request @returns {(name: string) => Call}
+ */
+function callsOf({ path = '', query }) {
+  const given = currentCall().reason;
+  const ofPath = REASONS.find(([paths]) => paths.test(path))?.[1];
+  const isPassive = Boolean(query?.disableRefresh);
+  return (name) => ({ reason: given ?? (name === 'deleteUser' ? DELETED : ofPath), isPassive });
 }
 
-module.exports = { callOf, currentCall, runAs };
+module.exports = { callsOf, currentCall, runAs };

@@ -6,13 +6,14 @@ const { unescape } = require('node:querystring');
 const { lazyClient } = require('../clients');
 const { secondsLeft, timeLeft } = require('../core/extension');
 const { labelFinder } = require('../core/meta');
+const { refusePassiveOption } = require('../core/passive');
 const { reasonIn } = require('../core/reasons');
 const { beginLogin, currentScope, newScope, runIn, runningScope } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
 const { refuseDeviceOptions } = require('../device');
 const { record } = require('../link');
 const { SessionModel } = require('./adapter');
-const { callOf, runAs } = require('./calls');
+const { callsOf, runAs } = require('./calls');
 const { Impersonations, linkIn } = require('./impersonation');
 const { IMPERSONATOR_TOKEN, Rows, SCOPE, TOKEN, UNLIMITED, parseReference } = require('./rows');
 
@@ -120,10 +121,11 @@ function enterRequest(context, request) {
   // Only a revocation after the hash was read concerns a login, whatever the caller did before.
   const running = PASSWORD_PATHS.includes(path) ? undefined : runningScope();
   const scope = running ?? { ...newScope(), revoked };
-  const about = callOf(request);
+  const about = callsOf(request);
   const calls = Object.entries(context.internalAdapter);
   const internal = Object.fromEntries(calls.map(([name, call]) => [name,
-    (/** @type {unknown[]} */ ...args) => runIn(scope, () => runAs(about, () => call(...args)))]));
+    (/** @type {unknown[]} */ ...args) => (
+      runIn(scope, () => runAs(about(name), () => call(...args))))]));
   context.internalAdapter = {
     ...internal,
     /** @param {string} user @param {unknown} forget @param {object} data @param {unknown[]} rest */
@@ -215,6 +217,7 @@ const before = (matcher, prepare) => (
 /** @param {api.Options} options @returns {any} */
 function cloakroom({ client, namespace, ...others }) {
   refuseDeviceOptions('the plugin for Better Auth', others);
+  refusePassiveOption(others, 'call getSession with query: { disableRefresh: true }');
   const sessions = new Sessions({ client: lazyClient(client, namespace), namespace });
   const impersonations = new Impersonations(sessions);
   const labelOf = labelFinder(others);

@@ -15,7 +15,7 @@ async function increment(session, key, by) {
     const total = await incrementStored(session, key, by);
     value = total ?? value;
   }
-  session.stored.fields.set(key, String(value));
+  session.stored.fields = new Map(session.stored.fields).set(key, String(value));
   session.data[key] = value;
   return value;
 }

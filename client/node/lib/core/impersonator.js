@@ -2,6 +2,7 @@
 // upholds the rule "an impersonated session stays the impersonator's".
 'use strict';
 const { CloakroomError } = require('../link');
+const { ImpersonatorKey, isSet } = require('./impersonator-key');
 
 /** @import { Data } from './fields' */
 
@@ -15,27 +16,13 @@ const { CloakroomError } = require('../link');
 
 /** @type {Identity} */
 const NOBODY = Object.freeze({ user: '', actingAs: '' });
+/** The impersonator if the option's function finds none. No session is his. */
+const UNKNOWN = '\0unknown';
 
 /** Returns the user whom the application sees. @param {Identity} identity */
 const shownUserOf = ({ user, actingAs }) => actingAs || user;
 
-/** @param {unknown} marker */
-const isSet = (marker) => Boolean(marker) || marker === 0;
-
-class Impersonator {
-  /** @param {unknown} key the option: the session key that holds the impersonator's id */
-  constructor(key) {
-    if (key !== undefined && (typeof key !== 'string' || !key)) {
-      throw new TypeError('the option `impersonator` must be the name of a session key');
-    }
-    this.key = key;
-  }
-
-  /** @param {Data} data @returns {unknown} */
-  markerIn(data) {
-    return this.key === undefined ? undefined : data?.[this.key];
-  }
-
+class Impersonator extends ImpersonatorKey {
   /**
    * Works out whose session the data describe. The caller must refuse an impersonation whose user
    * does not own the session.
@@ -47,45 +34,49 @@ class Impersonator {
   identify(named, data, previous = NOBODY, isLogin = false) {
     const marker = this.markerIn(data);
     if (!named || !isSet(marker)) return { user: named, actingAs: '' };
-    const id = this.#idOf(marker);
+    const id = this.idOf(marker);
+    if (id === undefined && !this.hasFunction) {
+      throw new TypeError(`the session key '${this.name}' must hold the impersonator's id as a `
+        + `string or an integer, not this ${typeof marker}`);
+    }
     const isKept = Boolean(previous.actingAs) && id === previous.user;
     // A login that keeps the session's data keeps the key too, which then means nothing.
     if (isKept && isLogin) return { user: named, actingAs: '', hasLoggedIn: true };
+    // A key that names nobody matters only beside a new user, who must not pass for logged in.
+    const unnamed = previous.user && previous.user !== named ? UNKNOWN : named;
     // In a nested impersonation the application names the customer, but the first employee stays.
-    const owner = id === previous.actingAs ? previous : { user: id, marker };
+    const owner = id && id === previous.actingAs ? previous : { user: id ?? unnamed, marker };
     if (owner.user !== named) return { user: owner.user, actingAs: named, marker: owner.marker };
     // The application may have set the key, and have yet to change the user.
     return { user: named, actingAs: '', marker: previous.actingAs ? undefined : marker };
   }
 
-  /** @param {unknown} marker */
-  #idOf(marker) {
-    if (typeof marker === 'string' || Number.isSafeInteger(marker)) return String(marker);
-    throw new TypeError(`the session key '${this.key}' must hold the impersonator's id as a string `
-      + `or an integer, not this ${typeof marker}`);
-  }
-
-  /** Gives the key the value that it must have. @param {Data} data @param {Identity} identity */
-  correct(data, { marker }) {
-    if (this.key === undefined || !isSet(this.markerIn(data))) return;
-    if (marker === undefined) delete data[this.key];
-    else data[this.key] = marker;
+  /**
+   * Whether Passport's login must wait for the next save, because a plugin may still write the key.
+   * @param {Identity} identity according to the login's data @param {string} owner the session's
+   */
+  delaysLogin({ user, actingAs }, owner) {
+    return this.hasFunction && !actingAs && user !== '' && owner !== '' && user !== owner;
   }
 
   /**
    * Whether stored data name an impersonator whose revocation would miss their session. A worker
    * without the option stores such sessions.
    * @param {Data} data @param {string} owner the session's user on the server
+   * @param {(data: Data) => string} userOf
    */
-  isFalse(data, owner) {
+  isFalse(data, owner, userOf) {
     const marker = this.markerIn(data);
-    return isSet(marker) && String(marker) !== owner;
+    if (!isSet(marker)) return false;
+    return (this.idOf(marker) ?? (this.hasFunction ? userOf(data) : UNKNOWN)) !== owner;
   }
 
   /** The error for a save that names such an impersonator. */
   refusal() {
-    return new CloakroomError(`USERMISMATCH the session key '${this.key}' names an impersonator `
-      + 'who is not logged in to this session. Set it before you change the user, and keep it');
+    const remedy = this.hasFunction ? "The option's function `id` must return the employee's id"
+      : 'Set it before you change the user, and keep it';
+    return new CloakroomError(`USERMISMATCH the session key '${this.name}' names an impersonator `
+      + `who is not logged in to this session. ${remedy}`);
   }
 }
 

@@ -2,6 +2,7 @@
 // a new session, so a request carries the impersonation and the label from its last one.
 'use strict';
 const { ACTING_AS, LABEL, ifChanged } = require('../core/meta');
+const { PassportLogin } = require('./request-state');
 
 /** @import { Identity } from '../core/impersonator' */
 /** @import { Read } from './records' */
@@ -19,10 +20,12 @@ async function ownerOf(request, read, write) {
   const { impersonator } = records;
   const previous = read?.user ? { ...read } : request.lastLogin;
   const named = await records.userOf(write.fields);
-  const isLogin = request.takePassportLogin(named) || (request.hasBegunLogin && !read?.user);
+  const login = request.takePassportLogin(named);
+  const isLogin = login !== PassportLogin.NONE || (request.hasBegunLogin && !read?.user);
   if (impersonator.key === undefined) return { user: named, previous, isLogin };
   const data = await records.decode(write.fields);
-  const identity = impersonator.identify(named, data, previous, isLogin);
+  const identity = impersonator.identify(named, data, previous,
+    isLogin && login !== PassportLogin.DELAYED);
   // @fastify/passport regenerates the session with its old user, and only then sets the new one.
   // That must not store a login of the customer, which would count toward her session limit.
   if (write.restarts && read?.actingAs && identity.user === read.actingAs) {
@@ -33,7 +36,7 @@ async function ownerOf(request, read, write) {
     write.fields = records.encode(data);
     return { user: '', previous, isLogin };
   }
-  if (impersonator.markerIn(data) !== identity.marker) {
+  if (!impersonator.hasMarker(data, identity.marker)) {
     impersonator.correct(data, identity);
     write.fields = records.encode(data);
     // Without a user, the request keeps the key, or a customer who follows would be logged in.
@@ -61,14 +64,42 @@ async function metaOfLogin({ request, base, user, actingAs, previous, isLogin, w
 }
 
 /**
+ * Leaves Passport's running login to the next save if a plugin may still write the impersonator's
+ * key, and removes a key that the login has kept. Returns whether it did.
+ * @param {RequestState} request @param {any} session
+ */
+function delayLogin(request, session) {
+  const { lastLogin, passportLogin, records } = request;
+  const { impersonator } = records;
+  if (passportLogin !== PassportLogin.RUNNING || !impersonator.hasFunction) return false;
+  try {
+    const data = records.ownDataOf(session);
+    const identity = impersonator.identify(records.userIn(data), data, lastLogin, true);
+    if (!impersonator.delaysLogin(identity, lastLogin.user)) return false;
+    impersonator.correct(session, identity);
+  } catch {
+    return false; // Saving the session will report the error.
+  }
+  request.passportLogin = PassportLogin.DELAYED;
+  return true;
+}
+
+/**
  * Tells the request when Passport logs in. Its data may look like those of a renewal.
  * @param {any} req @param {RequestState} request
  */
 function watchPassport(req, request) {
   let manager = req._sessionManager;
-  const logIn = (/** @type {unknown[]} */ ...args) => {
-    request.isInPassportLogin = true;
-    manager.logIn(...args);
+  const logIn = (/** @type {any[]} */ ...args) => {
+    const callback = args.pop();
+    request.passportLogin = PassportLogin.RUNNING;
+    manager.logIn(...args, (/** @type {unknown} */ error) => {
+      const isUnsaved = request.passportLogin === PassportLogin.RUNNING;
+      if (isUnsaved && !delayLogin(request, req.session)) {
+        request.passportLogin = PassportLogin.UNSAVED;
+      }
+      callback(error);
+    });
   };
   Object.defineProperty(req, '_sessionManager', {
     configurable: true,
@@ -79,4 +110,4 @@ function watchPassport(req, request) {
   });
 }
 
-module.exports = { metaOfLogin, ownerOf, watchPassport };
+module.exports = { delayLogin, metaOfLogin, ownerOf, watchPassport };

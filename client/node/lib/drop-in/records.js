@@ -116,7 +116,7 @@ class Records {
     this.hasLabel = options.label !== undefined;
     this.labelOf = labelFinder(options);
     this.metaOf = options.meta ?? defaultMeta;
-    this.impersonator = new Impersonator(options.impersonator);
+    this.impersonator = new Impersonator(options);
     /** Whether saving a session sets its TTL from the cookie's `expires`. */
     this.followsCookie = typeof options.ttl !== 'function';
   }
@@ -158,7 +158,7 @@ class Records {
     if (session?.cookie?.expires) read.expires = Number(new Date(session.cookie.expires));
     if (this.#serializer !== JSON) read.ownData = this.ownDataOf(session);
     read.marker = this.impersonator.markerIn(session);
-    if (read.marker === undefined || String(read.marker) !== read.user) return;
+    if (this.impersonator.idOf(read.marker) !== read.user) return;
     read.actingAs = this.impersonator.identify(await this.userOf(read.fields), session).actingAs;
   }
 

@@ -11,6 +11,17 @@ const { keyOf } = require('./records');
 /** @import { Read, Records } from './records' */
 /** @import { Write } from './save' */
 
+/** How far Passport's login has come. */
+const PassportLogin = Object.freeze({
+  /** There is none, or it has been saved. */
+  NONE: 'none',
+  RUNNING: 'running',
+  /** It has returned without a save, as it does before Passport 0.6. */
+  UNSAVED: 'unsaved',
+  /** It waits for the next save. Any impersonator's key will have been written after it. */
+  DELAYED: 'delayed',
+});
+
 class RequestState {
   /** @type {Map<string, Read>} the request's own sessions, by id */
   reads = new Map();
@@ -29,7 +40,12 @@ class RequestState {
   left;
   /** The user in the request's latest save, even if that has failed. */
   sentUser = '';
-  isInPassportLogin = false;
+  /** @type {typeof PassportLogin[keyof PassportLogin]} */
+  passportLogin = PassportLogin.NONE;
+  /** The session before the request's first save. @type {Read | undefined} */
+  beforeSaves;
+  /** Whether the request has destroyed or regenerated its session. */
+  hasLeftFirstSession = false;
   /**
    * The expiry time of the loaded cookie, which the request may copy to a new id.
    * @type {number | undefined}
@@ -52,11 +68,12 @@ class RequestState {
     return Boolean(this.scope?.hasBegunLogin);
   }
 
-  /** Whether a save is that of Passport's login. @param {string} user whom the save names */
+  /** Returns the login of Passport that a save stores. @param {string} user whom the save names */
   takePassportLogin(user) {
-    if (!user || !this.isInPassportLogin) return false;
-    this.isInPassportLogin = false;
-    return true;
+    if (!user) return PassportLogin.NONE;
+    const login = this.passportLogin;
+    this.passportLogin = PassportLogin.NONE;
+    return login;
   }
 
   /**
@@ -67,7 +84,7 @@ class RequestState {
   isSwitching(id, session) {
     const read = this.reads.get(id);
     if (!read?.user || read.isRevoked || this.hasBegunLogin) return false;
-    return (this.records.impersonator.markerIn(session) ?? '') !== (read.marker ?? '');
+    return !this.records.impersonator.hasMarker(session, read.marker);
   }
 
   /**
@@ -164,6 +181,7 @@ class RequestState {
     this.#destroyed.add(current.handle);
     if (!read) return;
     this.#destroyed.add(read.handle);
+    this.hasLeftFirstSession = true;
     this.reads.delete(current.id);
     this.lastUser = shownUserOf(read);
     if (read.handle === current.handle) this.concurrent.record(read, current);
@@ -269,4 +287,4 @@ class RequestState {
   }
 }
 
-module.exports = { RequestState };
+module.exports = { PassportLogin, RequestState };

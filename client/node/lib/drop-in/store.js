@@ -20,8 +20,8 @@ const { settleOnFullDisk } = require('./full-disk');
 const { keepAlive } = require('./keep-alive');
 const { saveLoginFirst, userIn } = require('./login-first');
 const { checkOptions } = require('./options');
-const { watchPassport } = require('./owner');
-const { isUnchanged, withholdCookie } = require('./passive');
+const { delayLogin, watchPassport } = require('./owner');
+const { checkPassive, isUnchanged, onFastifySession, withholdCookie } = require('./passive');
 const { METADATA, Records, emptyRead, generationOf, keyOf } = require('./records');
 const { saveSession } = require('./save');
 const { Tracker, reqOf } = require('./tracker');
@@ -96,7 +96,8 @@ class DropInStore extends Store {
         session = await this.#records.decode(read.fields);
       }
       complete(session, read);
-      if (this.#records.impersonator.isFalse(session, read.user)) {
+      const userOf = (/** @type {unknown} */ data) => this.#records.userIn(data);
+      if (this.#records.impersonator.isFalse(session, read.user, userOf)) {
         await this.#records.destroy(id, Reason.FALSE_IMPERSONATOR);
         return null;
       }
@@ -251,8 +252,9 @@ class DropInStore extends Store {
     rememberExpiry(req);
     this.#saveLoginFirst(req);
     if (isMarked(req)) this.#withholdCookie(req);
-    const carriesMeta = own.actingAs || (own.user && this.#records.hasLabel);
-    if (carriesMeta) watchPassport(req, this.#tracker.requestOf(session));
+    const { hasLabel, impersonator } = this.#records;
+    const needsLogins = own.actingAs || (own.user && (hasLabel || impersonator.hasFunction));
+    if (needsLogins) watchPassport(req, this.#tracker.requestOf(session));
     this.#keepAlive(own, req.res ?? runningScope()?.res,
       { touches: !this.#options.disableTouch, isPassive: () => seemsPassive(req) });
     return session;
@@ -276,8 +278,13 @@ class DropInStore extends Store {
 
   /** @param {any} req @param {unknown} [_] @param {() => void} [next] */
   passive(req, _, next) {
-    markPassive(req);
-    if (req.session) this.#withholdCookie(req);
+    markPassive(req, this.#records.sessions.warn);
+    if (req.session) {
+      this.#withholdCookie(req);
+      checkPassive(this.#tracker.requestOf(req.session), req, idOf(req), req.session);
+    } else if (req.raw) {
+      onFastifySession(req, () => this.#withholdCookie(req));
+    }
     next?.();
   }
 
@@ -437,8 +444,11 @@ class DropInStore extends Store {
     if (!idle) return this.#destroy(id, request);
     const req = reqOf(session);
     const isOwn = Boolean(req);
-    if (isOwn && session === req.session && seemsPassive(req) && this.#isUnchanged(id, session)) {
-      return this.#inTurn(id, async () => null);
+    if (isOwn && session === req.session) {
+      const isSkipped = (seemsPassive(req) && this.#isUnchanged(id, session))
+        || delayLogin(request, session);
+      if (isSkipped) return this.#inTurn(id, async () => null);
+      request.beforeSaves ??= { ...request.reads.get(id) ?? emptyRead(id) };
     }
     unmark(req);
     if (isOwn && this.#options.user) request.sentUser = userIn(session, this.#options.user);
@@ -454,6 +464,8 @@ class DropInStore extends Store {
         if (!hasCode(error, DISK_FULL)) throw error;
         return settleOnFullDisk(request, id, read, write, error);
       });
+      request.hasLeftFirstSession ||= write.restarts;
+      if (isOwn) checkPassive(request, req, id, session);
       if (saved && req) this.#tracker.setSource(session, request.remember(saved));
       return null;
     });

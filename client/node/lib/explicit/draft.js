@@ -3,6 +3,7 @@
 'use strict';
 const { droppedLogin } = require('../core/auth-age');
 const { shortened } = require('../core/meta');
+const { warnOfChange } = require('../core/passive');
 const { replacementReason } = require('../core/reasons');
 const { keysOfOtherUser } = require('../core/users');
 const { noCookie } = require('../headers');
@@ -105,7 +106,16 @@ class Draft {
 
   get isModified() {
     return this.pending.isDue || Boolean(this.nextId && !this.#core.id)
-      || this.#core.changedKeys(this.#view.data).some((key) => key !== LIFETIME);
+      || this.#changedKeys.length > 0;
+  }
+
+  get #changedKeys() {
+    return this.#core.changedKeys(this.#view.data).filter((key) => key !== LIFETIME);
+  }
+
+  /** Call it before a change that is no login or logout. @param {string[]} [keys] */
+  warnIfPassive(keys) {
+    if (this.#core.isPassive) warnOfChange(this.#core.sessions.warn, keys ?? this.#changedKeys);
   }
 
   get isCookieAging() {
@@ -207,6 +217,7 @@ class Draft {
   #merge(shownId, canSetCookie) {
     const { id, isRefused } = this.#core;
     if (!id && !canSetCookie && !isRefused) throw noCookie('a new session');
+    this.warnIfPassive();
     return this.stage().commit(shownId);
   }
 
@@ -216,6 +227,7 @@ class Draft {
    */
   async saveAndExtendCookie() {
     const hasChanges = this.isModified;
+    this.warnIfPassive();
     const core = this.stage();
     core.data[LIFETIME] = startingNow(this.#lifetime?.maxAge);
     try {
@@ -293,6 +305,7 @@ class Draft {
   /** Ends the session, and goes on with unsaved data. Resolves to whether the session existed.
    * @param {Data} kept */
   async logOut(kept) {
+    this.#core.isPassive = false;
     const wasLive = await this.#core.logOut();
     if (!wasLive) this.cookie.leaveAlone();
     this.#restart(kept);

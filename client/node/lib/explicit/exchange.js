@@ -174,6 +174,10 @@ function exchangesFor(options) {
     const exchange = new Exchange(http, scope, device);
     let isSkipped = false;
     if (options.skip) isSkipped = Boolean(await options.skip(request));
+    if (typeof http.isPassive === 'function') {
+      throw new TypeError("a route's passive must be true or false: only the store's option takes "
+        + 'a function');
+    }
     if (http.isPassive) exchange.isPassive = true;
     else if (options.passive) exchange.isPassive = Boolean(await options.passive(request));
     if (raw) addAtWriteHead(raw, exchange.added);

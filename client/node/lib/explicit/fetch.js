@@ -100,7 +100,7 @@ function cloakroom(options) {
   const { sessions, binding, open, warn } = exchangesFor(options);
 
   /** @type {api.Wrapper} */
-  async function withSession(request, handler, { ip } = {}) {
+  async function withSession(request, handler, { ip, passive } = {}) {
     if (typeof request?.headers?.get !== 'function' || typeof handler !== 'function') {
       throw new TypeError('withSession needs a Request and a function that returns a Response');
     }
@@ -113,6 +113,7 @@ function cloakroom(options) {
       header: (name) => request.headers.get(name) ?? undefined,
       isHttps: () => request.url.startsWith('https:'),
       ip: () => ip,
+      isPassive: passive,
       onAdded: (given) => { added = given; },
     };
     const answering = binding?.answer(http);

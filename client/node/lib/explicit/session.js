@@ -261,6 +261,7 @@ class PublicSession {
     return this.#write(async (draft, canSetCookie) => {
       if (!this.id) this.data[key] ??= 0;
       await draft.save(canSetCookie);
+      draft.warnIfPassive([key]);
       this.#core.isPassive = false;
       const value = await this.#core.increment(key, by);
       this.data[key] = value;

@@ -3,6 +3,7 @@
 'use strict';
 const { bearerIdOf } = require('../bearer');
 const { labelFinder } = require('../core/meta');
+const { refusePassiveOption } = require('../core/passive');
 const { reasonIn } = require('../core/reasons');
 const { beginLogin, callerScope, currentScope } = require('../core/scope');
 const core = require('../core/sessions');
@@ -54,7 +55,10 @@ class PublicSessions {
    * @param {{hasAdapter?: boolean}} [use] device binding requires a framework adapter
    */
   constructor({ maxAge, secret, user, ...options }, { hasAdapter } = {}) {
-    if (!hasAdapter) refuseDeviceOptions('the core', options, ['bindToDevice']);
+    if (!hasAdapter) {
+      refuseDeviceOptions('the core', options, ['bindToDevice']);
+      refusePassiveOption(options, 'call sessions.open(cookie, { passive: true })');
+    }
     this.#check = deviceCheck(options);
     this.#acceptsBearer = options.bearer;
     this.#core = new core.Sessions({

@@ -1,5 +1,6 @@
 // Interprets express-session's data, mainly the cookie's lifetime, and describes its requests.
 'use strict';
+const { changedNames, decode, encode } = require('../core/fields');
 const { runningScope } = require('../core/scope');
 
 /** @import { Data } from '../core/fields' */
@@ -51,6 +52,20 @@ function hasChanges(core, session, originalId) {
   }
 }
 
+/**
+ * Returns the keys that the application has changed. The cookie counts only for its lifetime.
+ * @param {import('../core/fields').Fields} fields as they were read @param {Data} session
+ */
+function keysChangedSince(fields, session) {
+  try {
+    const hasNewLifetime = fields.size > 0 && secondsOf(session) !== secondsOf(decode(fields));
+    return changedNames(fields, encode(storable(session), fields))
+      .filter((key) => key !== 'cookie' || hasNewLifetime);
+  } catch {
+    return []; // Saving the session will report the error.
+  }
+}
+
 /** Restores the cookie's `expires`, which is not stored. @param {Data} data */
 function withExpiry(data) {
   data.cookie ??= {};
@@ -97,6 +112,6 @@ function earlyMeta(meta, req) {
 }
 
 module.exports = {
-  RESERVED_KEYS, defaultMeta, earlyMeta, hasChanges, isEmpty, isExpired, presentingRequest,
-  secondsOf, snapshot, withExpiry,
+  RESERVED_KEYS, defaultMeta, earlyMeta, hasChanges, isEmpty, isExpired, keysChangedSince,
+  presentingRequest, secondsOf, snapshot, withExpiry,
 };

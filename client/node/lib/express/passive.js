@@ -2,6 +2,7 @@
 // marks them, or uses one of the ways that work with connect-redis: it drops `req.session`, or
 // replaces its `touch`.
 'use strict';
+const { warnOfUselessMark } = require('../core/passive');
 
 const MARK = Symbol('passive');
 const LOADED_EXPIRY = Symbol("the cookie's expiry as it was loaded");
@@ -9,14 +10,25 @@ const LOADED_EXPIRY = Symbol("the cookie's expiry as it was loaded");
 /** Returns Node's request, which Fastify wraps. @param {any} req */
 const rawOf = (req) => (req?.raw?.headers ? req.raw : req);
 
-/** @param {any} req */
-function markPassive(req) {
+/** Whether an unmarked request's response has already extended the session or its cookie.
+ * @param {any} req */
+function isTooLate(req) {
+  if (!req.res?.headersSent || wasMarked(req)) return false;
+  return req.res.writableEnded || (Boolean(req[LOADED_EXPIRY]) && !isUntouched(req));
+}
+
+/** @param {any} req @param {(message: string) => void} warn */
+function markPassive(req, warn) {
   if (!req?.headers) throw new TypeError('passive needs the request');
+  if (isTooLate(req)) warnOfUselessMark(warn, 'call store.passive before you respond');
   rawOf(req)[MARK] = true;
 }
 
 /** @param {any} req */
 const isMarked = (req) => rawOf(req)?.[MARK] === true;
+
+/** Whether a request was marked, even if it has changed its session since. @param {any} req */
+const wasMarked = (req) => rawOf(req)?.[MARK] !== undefined;
 
 /** Makes a request an ordinary one, because it has changed its session. @param {any} req */
 function unmark(req) {
@@ -47,4 +59,6 @@ function isUntouched(req) {
  */
 const hasStayedPassive = (req) => isMarked(req) || isUntouched(req);
 
-module.exports = { hasStayedPassive, isMarked, markPassive, rememberExpiry, seemsPassive, unmark };
+module.exports = {
+  hasStayedPassive, isMarked, markPassive, rememberExpiry, seemsPassive, unmark, wasMarked,
+};

@@ -62,7 +62,7 @@ class Reader {
     }
     if (device && !core.id) core = await device.choose(core, guestId, purpose);
     const { impersonator, userOf } = this.#site;
-    if (impersonator.isFalse(core.data, core.user)) await endFalseImpersonation(core);
+    if (impersonator.isFalse(core.data, core.user, userOf)) await endFalseImpersonation(core);
     const isImpersonated = impersonator.markerIn(core.data) !== undefined;
     if (core.id) hideFalseUser(core, userOf, isImpersonated ? core.shownUser : core.user);
     return core;

@@ -4,12 +4,15 @@
 const { promisify } = require('node:util');
 const { extendIfDue, extendIfSlow } = require('../core/extension');
 const { NOBODY, shownUserOf } = require('../core/impersonator');
+const { warnOfChange } = require('../core/passive');
 const { enterScope, scopeOf } = require('../core/scope');
 const { isBackgroundRequest, isEventStream, noCookie } = require('../headers');
 const { DISK_FULL, hasCode } = require('../link');
-const { hasChanges, isEmpty, snapshot } = require('./data');
+const { hasChanges, isEmpty, isExpired, keysChangedSince, snapshot } = require('./data');
 const { Ids } = require('./ids');
-const { hasStayedPassive, isMarked, rememberExpiry, seemsPassive, unmark } = require('./passive');
+const {
+  hasStayedPassive, isMarked, rememberExpiry, seemsPassive, unmark, wasMarked,
+} = require('./passive');
 const { attachSession, attachState, coreOf, resetSession, setCore } = require('./request');
 const { canSetCookie, responseOf, saveBeforeSending } = require('./response');
 const { Announced, DataSource, renewAsStored, writeForRequest } = require('./save');
@@ -35,6 +38,13 @@ class RequestState {
   #lastLogin = NOBODY;
   /** Whether the request has called Passport's logout, even if nobody was logged in. */
   #hasLoggedOut = false;
+  /** Whether Passport's login is running. */
+  #isLoggingIn = false;
+  /**
+   * What the request has read, until it regenerates the session or logs in or out.
+   * @type {import('../core/fields').Fields | undefined}
+   */
+  #readFields;
 
   /** @param {Site} site @param {any} req @param {Session} core */
   constructor(site, req, core) {
@@ -67,6 +77,7 @@ class RequestState {
     else this.ids.forget();
     this.core = core;
     this.#rememberLogin(data);
+    this.#readFields = core.stored.fields;
     this.#dataSource = DataSource.STORED;
     this.ids.assigned = undefined;
     this.#settleKind();
@@ -103,6 +114,7 @@ class RequestState {
   /** Starts a new session for a request that has none. */
   begin() {
     this.clear();
+    this.#readFields = new Map();
     this.#dataSource = DataSource.STORED;
     this.ids.begin();
     this.#settleKind();
@@ -139,6 +151,7 @@ class RequestState {
     this.ids.forget();
     this.ids.assigned = undefined;
     this.#dataSource = DataSource.REGENERATED;
+    this.#readFields = undefined;
   }
 
   /** Cuts `req.session` off from the stored session, and returns the id that it keeps. */
@@ -209,12 +222,17 @@ class RequestState {
     return this.site.impersonator.identify(named, data, this.#lastLogin, isLogin);
   }
 
+  /** Whether the stored session has this owner and shows this user. @param {Identity} identity */
+  #isStored({ user, actingAs }) {
+    return user === this.core.user && actingAs === this.core.actingAs;
+  }
+
   /** Returns whose session `req.session` describes. @returns {Identity} */
   #currentIdentity() {
     const { core, req: { session } } = this;
     try {
       const identity = this.#identityOf(session);
-      if (identity.user === core.user && identity.actingAs === core.actingAs) return identity;
+      if (this.#isStored(identity)) return identity;
     } catch { /* An id such as MongoDB's ObjectId only becomes a string in the snapshot. */ }
     try {
       return this.#identityOf(snapshot(session));
@@ -244,6 +262,7 @@ class RequestState {
    * @param {any} session @param {(id: string) => void} load express-session's own reload function
    */
   async reload(session, load) {
+    if (this.#event === Announced.DELAYED_LOGIN) await this.save().catch(this.failResponse);
     await this.steps.pending;
     const id = (!this.#isRegenerated && coreOf(session)?.id) || session.id;
     if (this.res?.headersSent) this.core.hasSocketAccess = true;
@@ -280,6 +299,10 @@ class RequestState {
     try {
       const data = snapshot(session);
       const identity = this.#identityOf(data);
+      if (this.#isLoggingIn && this.site.impersonator.delaysLogin(identity, this.core.user)) {
+        this.#delayLogin(identity);
+        return;
+      }
       this.site.impersonator.correct(data, identity);
       const isDiscarded = this.#isLeftEmpty(data, isImplicit);
       let id;
@@ -293,6 +316,7 @@ class RequestState {
         event, dataSource: this.#dataSource, hadUser: this.lastUser !== '',
         endsCopies: this.#mustEndCopies && !event && user === this.core.user,
       };
+      if (event || !this.#isStored(identity)) this.#readFields = undefined;
       this.#event = undefined;
       this.#queued.add(data);
       await this.#enqueue(() => this.#write(wanted, session));
@@ -300,6 +324,14 @@ class RequestState {
       if (session === this.req.session) this.#rollBack();
       throw error;
     }
+  }
+
+  /** Leaves Passport's login to the next save, and removes a key that it has kept.
+   * @param {Identity} identity */
+  #delayLogin(identity) {
+    this.site.impersonator.correct(this.req.session, identity);
+    this.#event = Announced.DELAYED_LOGIN;
+    this.ids.forget(); // The new id belongs in the cluster slot of whoever will own the session.
   }
 
   /** Returns the new id for a save, unless it needs none or the browser can no longer get it. */
@@ -380,13 +412,16 @@ class RequestState {
   async login(logIn) {
     if (!this.#canSetCookie()) throw noCookie('a login');
     this.#event = Announced.LOGIN;
+    this.#isLoggingIn = true;
     try {
       await promisify(logIn)();
+      if (this.#event === Announced.LOGIN) await this.save();
     } catch (error) {
       this.#rollBack();
       throw error;
+    } finally {
+      this.#isLoggingIn = false;
     }
-    if (this.#event) await this.save();
   }
 
   /**
@@ -395,6 +430,7 @@ class RequestState {
    */
   announceLogout() {
     this.#hasLoggedOut = true;
+    this.#readFields = undefined;
     if (this.core.isRefused) this.#enqueue(() => this.core.logOutDevice()).catch(this.failResponse);
   }
 
@@ -449,9 +485,8 @@ class RequestState {
   async saveUser() {
     await this.steps.pending;
     if (!this.req.session) return;
-    const { user, actingAs } = this.#currentIdentity();
-    const isPending = user !== this.core.user || actingAs !== this.core.actingAs
-      || (user && this.#eventFor(user));
+    const identity = this.#currentIdentity();
+    const isPending = !this.#isStored(identity) || (identity.user && this.#eventFor(identity.user));
     if (isPending) await this.save({ isImplicit: true });
   }
 
@@ -470,12 +505,19 @@ class RequestState {
     let last;
     if (this.req.session) last = this.#saveIfChanged();
     else last = this.#endUnsentSession();
+    if (wasMarked(this.req)) this.#warnIfChanged();
     // The cookie has two ids after a lost reply, and the response replaces it with the valid one.
     // First make sure that no other request has renewed that id meanwhile.
     if (!last && this.ids.isPair && this.core.id) last = this.#enqueue(() => this.core.confirmId());
     // express-session calls `touch` only for the id of its own cookie, which a guest lacks.
     if (this.device?.isGuest && !seemsPassive(this.req)) extendIfDue(this.core);
     return this.steps.finish(last);
+  }
+
+  #warnIfChanged() {
+    const { session } = this.req;
+    if (!session || !this.#readFields || isExpired(session)) return;
+    warnOfChange(this.site.warn, keysChangedSince(this.#readFields, session));
   }
 
   #saveIfChanged() {

@@ -17,7 +17,12 @@ const { canSetCookie } = require('./response');
 /** @import { RequestState } from './request-state' */
 
 /** What Passport or the application has announced. */
-const Announced = Object.freeze({ LOGIN: 'login', REAUTH: 'reauth' });
+const Announced = Object.freeze({
+  LOGIN: 'login',
+  /** A login that has waited for this save. Any impersonator's key was written after it. */
+  DELAYED_LOGIN: 'delayed login',
+  REAUTH: 'reauth',
+});
 
 const SaveKind = Object.freeze({
   /** The user stays the same. The changed keys are stored, in a new session if there is none. */

@@ -6,6 +6,7 @@ const { extendIfDue, secondsLeft, timeLeft } = require('../core/extension');
 const { Impersonator } = require('../core/impersonator');
 const { checkLoginMarker } = require('../core/login-marker');
 const { labelFinder } = require('../core/meta');
+const { refusePassiveOption } = require('../core/passive');
 const { reasonIn } = require('../core/reasons');
 const { beginLogin, currentScope, runningScope, scopeOf } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
@@ -96,7 +97,9 @@ class CloakroomStore extends expressSession.Store {
   constructor(options) {
     super();
     deviceCheck(options); // Validates the device options.
+    refusePassiveOption(options, 'put store.passive in front of the route');
     this.#options = options;
+    this.passive = this.passive.bind(this);
     this.#sessions = new Sessions({
       ...options, lifetime: secondsOf, retire: (id) => this.#oldKeys?.delete(id),
     });
@@ -104,7 +107,7 @@ class CloakroomStore extends expressSession.Store {
     if (options.takeOver) this.#oldKeys = new OldKeys(options.takeOver, this.#sessions, options);
     this.#site = {
       userOf: userFinder(options.user ?? ((data) => passportId(data.passport?.user))),
-      impersonator: new Impersonator(options.impersonator),
+      impersonator: new Impersonator(options),
       labelOf: labelFinder(options),
       warn: options.warn ?? console.warn,
       meta: options.meta ?? defaultMeta,
@@ -350,9 +353,9 @@ class CloakroomStore extends expressSession.Store {
     return this.#requireState(req).reauth();
   }
 
-  /** @type {api.CloakroomStore['passive']} */
+  /** @param {any} req @param {unknown} [_] @param {() => void} [next] */
   passive(req, _, next) {
-    markPassive(req);
+    markPassive(req, this.#site.warn);
     next?.();
   }
 
