@@ -3,7 +3,7 @@ impersonation."""
 
 import typing
 
-from apps import NAMESPACE, App, Browser
+from apps import NAMESPACE, App, Browser, Unexpected
 from cases import named
 from remember_test import COOKIE, restarted
 from shop import CONTEXT, PRINCIPAL, ShopCase, calls, id_of, sign_in
@@ -218,3 +218,42 @@ class OwnCode(Cases, ShopCase):
     def test_update_of_all_sessions_refuses_the_attribute(self) -> None:
         error, = calls(Browser(self.app), ["UpdateAll", self.name, {"impersonator": "bob"}])
         self.assertIn("names the user", error)
+
+
+class Library(Cases, ShopCase):
+    """It stores a token after the login, and an ImpersonatorId bean reads that."""
+    client = "lettuce+tokens"
+    ENTER, LEAVE = "/login-as", "/login-as-self"
+
+    def test_login_over_his_session_waits_for_the_token_but_is_refused_without_one(self) -> None:
+        app = self.variant("immediate")
+        self.place.call("SESSION.BLOCK", NAMESPACE, self.customer)
+        self.assertEqual(self.owner(self.acting(app)), (self.name, self.customer))
+        self.assertEqual(self.anonymous(app).status("/login", user=self.customer), 409, "at once")
+        login = f'[["login", "{self.customer}"], ["set", "cart", "4"]]'
+        for browser in self.anonymous(app), self.login(app):
+            user = browser.user
+            self.assertIn(browser.status("/calls", calls=login), (403, 409))
+            self.assertEqual(browser.sees("cart"), (user, "3"))
+
+    def test_session_stays_his_after_the_token_has_expired(self) -> None:
+        browser = self.acting()
+        browser.get("/expire-token", user=self.name)
+        for call in ["renew"], ["role", "BUYER"], ["migrate"]:
+            calls(browser, call)
+            self.assertEqual(self.owner(browser), (self.name, self.customer), call)
+
+    def test_token_must_name_the_sessions_user_to_switch(self) -> None:
+        browser = self.signed_in(self.name, self.variant("lettuce"))
+        for value in "[]", '["bob"]', '"throws"':
+            logged = len(self.app.log())
+            steps = f'[["login", "{self.customer}"], ["set", "impersonator", {value}]]'
+            self.assertEqual(browser.status("/calls", calls=steps), 500)
+            self.app.wait_for_log("as the ImpersonatorId bean reads it", logged)
+            self.assertEqual((browser.user, self.owner(browser)), (self.name, (self.name, "")))
+        self.assertEqual(calls(browser, ["set", "impersonator", []]), [None])
+        self.assertEqual(self.owner(browser), (self.name, ""))
+
+    def test_bean_needs_the_property(self) -> None:
+        with self.assertRaisesRegex(Unexpected, "needs the property cloakroom.session.imper"):
+            self.variant("switching")

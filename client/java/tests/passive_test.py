@@ -1,5 +1,7 @@
 """Tests the requests that extend no session, beyond those of the contract."""
 
+import json
+import re
 import time
 
 from apps import Browser
@@ -60,6 +62,21 @@ class Passive(ShopCase):
                 self.assert_same(before, browser)
                 browser.get("/set", key="cart", value="4", passive=1)
                 self.assertGreater(self.deadline(browser), before + 10)
+
+    def test_first_change_is_logged_with_its_name(self) -> None:
+        for options in "lettuce+private", "lettuce+private+immediate":
+            app, logged = self.other_app(options), len(self.app.log())
+            browser = self.anonymous(app)
+            browser.status("/private", passive=1)
+            sign_in(browser, self.name, "&passive=1")
+            for steps in ([["set", "cart", "3"]], [["set", "a.CSRF_TOKEN", "new"]],
+                          [["invalidate"], ["set", "note", "Goodbye"]]):
+                browser.get("/calls", calls=json.dumps(steps), passive=1)
+            self.assertNotIn("passive", app.log()[logged:])
+            for key in "seen", "other":
+                browser.get("/set", key=key, value="secret", passive=1)
+            self.assertEqual(re.findall("passive.*", app.log()[logged:]), [
+                "passive request has changed the session, and so counts as activity: seen"])
 
     def test_redirect_to_the_login_saves_no_request(self) -> None:
         visitor, stranger = self.anonymous(), Browser(self.app)
@@ -131,6 +148,13 @@ class History(ShopCase):
         calls(Browser(self.app), ["ExpireAll", self.name])
         self.assertCountEqual(self.details(self.name),
                               ["expired by Spring Security", "session id replaced"])
+
+    def test_expire_now_by_the_real_id_is_explained(self) -> None:
+        calls(Browser(self.app), ["Expire", id_of(self.login())])
+        self.assertEqual(self.details(self.name), ["expired by Spring Security"])
+        self.name = self.place.new_user()
+        calls(self.login(), ["ExpireAll", self.name])
+        self.assertEqual(self.details(self.name), ["expired by Spring Security"])
 
     def test_server_that_cannot_explain_is_asked_once(self) -> None:
         def refuse(name: bytes) -> bytes | None:

@@ -187,6 +187,32 @@ class Unsupported(ShopCase):
             start(tap.port).close()
 
 
+class Proxies(ShopCase):
+    HINT = "A proxy that passes only Redis's commands"
+
+    def test_closed_connection_and_unknown_command_hint_at_a_proxy(self) -> None:
+        def close(_: bytes) -> None:
+            raise EOFError
+
+        for client in "lettuce", "jedis":
+            app = self.other_app(client)
+            browser = self.login(app)
+            for hook in (close, lambda _: RESET, lambda _: b"-unsupported command 'session'\r\n",
+                         lambda _: b"-ERR unknown command 'GET', with args beginning with: a\r\n"):
+                logged = len(app.log())
+                with app.tap.calling(hook):
+                    self.assertEqual(browser.status("/me"), 500)
+                app.wait_for_log(self.HINT, logged)
+
+    def test_refused_connection_does_not(self) -> None:
+        for client in "lettuce", "jedis":
+            logged = len(self.app.log())
+            with self.app.tap.refusing_connections():
+                self.other_app(client, settings={"spring.data.redis.port": self.app.tap.port})
+            self.assertIn("Cannot reach Cloakroom yet", self.app.log()[logged:])
+            self.assertNotIn(self.HINT, self.app.log()[logged:])
+
+
 class ClusterMode(unittest.TestCase):
     def test_failover_is_followed_by_lettuce_and_jedis(self) -> None:
         place = self.enterContext(Shards())

@@ -1,16 +1,21 @@
 package shop;
 
 import cloakroom.spring.CloakroomSessionRepository;
+import cloakroom.spring.config.ImpersonatorId;
 import cloakroom.spring.config.PassiveRequests;
 import cloakroom.spring.config.SessionLabel;
 import jakarta.servlet.Filter;
 import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpSession;
 import java.io.IOException;
 import java.security.Principal;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.web.servlet.FilterRegistrationBean;
@@ -45,6 +50,51 @@ class Options {
       Assert.state(!user.startsWith("unlabelled"), "the database is down");
       return (principal instanceof UserDetails found ? found.getUsername() : user) + "@Example.org";
     };
+  }
+
+  /** Reads a list with the employee's name. The names in {@link Tokens#EXPIRED} fail. */
+  @Bean
+  @ConditionalOnProperty("shop.tokens")
+  ImpersonatorId impersonatorId() {
+    return value -> {
+      String name = (String) ((List<?>) value).stream().findFirst().orElse(null);
+      Assert.state(name == null || !Tokens.EXPIRED.contains(name), "the token has expired");
+      return name;
+    };
+  }
+
+  /** Impersonates as a library does: it logs in first, and then stores a token. */
+  @RestController
+  static class Tokens {
+    static final Set<String> EXPIRED = ConcurrentHashMap.newKeySet();
+
+    @ModelAttribute
+    void gate(HttpServletRequest request, Integer gate) throws IOException {
+      Pages.waitAt(request, gate);
+    }
+
+    @GetMapping("/login-as")
+    Object enter(HttpServletRequest request, Principal employee, String user) {
+      Pages.logIn(request, user);
+      request.getSession().setAttribute(Pages.IMPERSONATOR, List.of(employee.getName()));
+      return Map.of();
+    }
+
+    @GetMapping("/login-as-self")
+    Object leave(HttpServletRequest request) {
+      HttpSession session = request.getSession(false);
+      if (session != null && session.getAttribute(Pages.IMPERSONATOR) instanceof List<?> token) {
+        Pages.logIn(request, (String) token.getFirst());
+        session.removeAttribute(Pages.IMPERSONATOR);
+      }
+      return Map.of();
+    }
+
+    @GetMapping("/expire-token")
+    Object expire(String user) {
+      EXPIRED.add(user);
+      return Map.of();
+    }
   }
 
   @RestController

@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.regex.Pattern;
 import org.springframework.data.redis.serializer.RedisSerializer;
 import org.springframework.data.redis.serializer.SerializationException;
 
@@ -18,6 +19,9 @@ final class Attributes {
   private static final String SAVED_REQUEST = "SPRING_SECURITY_SAVED_REQUEST";
   private static final String FLASH_MAPS =
       "org.springframework.web.servlet.support.SessionFlashMapManager.FLASH_MAPS";
+
+  private static final Pattern SPRINGS_OWN = Pattern.compile(
+      "\\.CSRF_TOKEN$|\\.MUTEX$|\\.DESTRUCTION_CALLBACK\\.|^SPRING_SECURITY_LAST_EXCEPTION$");
 
   private final RedisSerializer<Object> serializer;
 
@@ -126,6 +130,12 @@ final class Attributes {
     // A stored session keeps a new CSRF token, because the reply may have handed that out.
     return Stored.PRIVATE_FIELDS.contains(field) || field.equals(SAVED_REQUEST)
         || (!stored.isSaved() && (field.endsWith(".CSRF_TOKEN") || field.endsWith(".MUTEX")));
+  }
+
+  /** Whether Spring has stored this field because the request has used one of its features. */
+  static boolean isSpringsOwn(String field, Stored stored) {
+    boolean isNewBean = field.startsWith("scopedTarget.") && !stored.fields().containsKey(field);
+    return isNewBean || SPRINGS_OWN.matcher(field).find();
   }
 
   private static int sizeOf(Object value) {

@@ -7,7 +7,8 @@ import org.springframework.util.ClassUtils;
 /** The components and settings that all sessions of an application share. */
 record Backend(
     Records records, OldKeys oldKeys, SessionWatcher events, ExpiredSessions expired,
-    RememberedDevices rememberedDevices, RedisSerializer<Object> serializer, Users users) {
+    RememberedDevices rememberedDevices, RedisSerializer<Object> serializer, Users users,
+    PassiveWarning passiveWarning) {
   static final boolean HAS_SECURITY =
       Stream.of("jakarta.servlet.Filter", "org.springframework.security.web.SecurityFilterChain")
           .allMatch(name -> ClassUtils.isPresent(name, Backend.class.getClassLoader()));

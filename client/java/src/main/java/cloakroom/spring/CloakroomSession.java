@@ -188,7 +188,8 @@ final class CloakroomSession implements Session {
 
   /** Saves if the application has set {@code flush-mode=immediate}. */
   void saveIfImmediate() {
-    if (backend.settings().flushMode() != FlushMode.IMMEDIATE || interval.getSeconds() == 0) {
+    if (backend.settings().flushMode() != FlushMode.IMMEDIATE || interval.getSeconds() == 0
+        || ownership().awaitsImpersonator()) {
       return;
     }
     try {
@@ -203,6 +204,13 @@ final class CloakroomSession implements Session {
 
   void saveIfOwnerChanged() {
     if (ownership().changesOwner()) {
+      saveEarly();
+    }
+  }
+
+  /** Stores a login before the request goes on, unless it may yet turn into an impersonation. */
+  void saveIfLoginIsComplete() {
+    if (ownership().changesOwner() && !ownership().awaitsImpersonator()) {
       saveEarly();
     }
   }
@@ -223,7 +231,8 @@ final class CloakroomSession implements Session {
   }
 
   Owner ownerInAttributes() {
-    return withoutShownName(backend.users()::ownerOf);
+    String known = ownership().runningImpersonator();
+    return withoutShownName(session -> backend.users().ownerOf(session, known));
   }
 
   /** Returns the user whom the application sees. In an impersonation, that is the customer. */

@@ -1,5 +1,6 @@
 package cloakroom.spring;
 
+import cloakroom.spring.config.ImpersonatorId;
 import cloakroom.spring.config.SessionLabel;
 import cloakroom.spring.link.Commands;
 import java.time.Duration;
@@ -153,11 +154,24 @@ public final class CloakroomSessionAutoConfiguration {
         .applyTo(given, redisProperty("repository-type", String.class, ""));
     var oldRedis = templateForBytes(old.getIfAvailable(() -> factory));
     // The label's bean is looked up at a login, because it may depend on the repository.
-    var users = new Users(settings, properties.impersonator(), labels::getIfAvailable);
+    var users = new Users(settings, properties.impersonator(), impersonatorId(),
+        labels::getIfAvailable);
     var oldKeys =
         new OldKeys(properties.takeOver(), oldRedis, settings.keyPrefix(), serializer, users);
     return new Backend(records, oldKeys, watcher, new ExpiredSessions(records, serializer),
-        new RememberedDevices(records), serializer, users);
+        new RememberedDevices(records), serializer, users, new PassiveWarning());
+  }
+
+  /** Returns null without such a bean. It is looked up late, as it may depend on the repository. */
+  private ImpersonatorId impersonatorId() {
+    String[] names = beanNamesOf(context, ImpersonatorId.class);
+    if (names.length == 0) {
+      return null;
+    }
+    Assert.state(names.length == 1, "There must be only one ImpersonatorId bean");
+    Assert.state(properties.impersonator() != null,
+        "An ImpersonatorId bean needs the property cloakroom.session.impersonator");
+    return value -> context.getBean(names[0], ImpersonatorId.class).of(value);
   }
 
   /** Returns the names of a type's beans, without creating any bean to find out its type. */

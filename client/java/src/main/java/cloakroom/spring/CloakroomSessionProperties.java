@@ -20,7 +20,8 @@ import org.springframework.util.StringUtils;
  * @param stableListedIds whether session listings also hide the real id of the current session, or
  *     null to decide automatically
  * @param impersonator the attribute in which the application's own code keeps the employee's
- *     principal name while he acts as another user, or null
+ *     principal name while he acts as another user, or null. With an {@code ImpersonatorId} bean,
+ *     it may hold any value
  */
 @ConfigurationProperties(prefix = "cloakroom.session", ignoreUnknownFields = false)
 record CloakroomSessionProperties(

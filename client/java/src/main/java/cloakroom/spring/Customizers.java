@@ -9,6 +9,7 @@ import java.util.Map;
 import java.util.TreeSet;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
+import org.springframework.beans.BeanWrapperImpl;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.context.ApplicationContext;
 import org.springframework.core.ResolvableType;
@@ -79,7 +80,7 @@ record Customizers(ApplicationContext context, RedisConnectionFactory factory) {
     redis.afterPropertiesSet();
     Object repository = newRepository(type, redis);
     var fields = new DirectFieldAccessor(repository);
-    writeSettings(fields, type, given);
+    writeSettings(repository, given);
     Map<String, Object> before = ignoredSettings(fields, type, redis);
     context.<SessionRepositoryCustomizer>getBeanProvider(customizerOf(type)).orderedStream()
         .forEach(customizer -> customizer.customize((SessionRepository) repository));
@@ -99,15 +100,19 @@ record Customizers(ApplicationContext context, RedisConnectionFactory factory) {
     return new RedisSessionRepository(redis);
   }
 
-  private static void writeSettings(
-      DirectFieldAccessor fields, RepositoryType type, Settings settings) {
-    fields.setPropertyValue("defaultMaxInactiveInterval", settings.timeout());
-    fields.setPropertyValue("flushMode", settings.flushMode());
-    fields.setPropertyValue("saveMode", settings.saveMode());
-    fields.setPropertyValue(keyPrefixField(type), settings.keyPrefix());
-    fields.setPropertyValue("sessionIdGenerator", settings.ids());
-    if (type == RepositoryType.INDEXED) {
-      fields.setPropertyValue("indexResolver", settings.indexes());
+  /** The two repositories have the same setters, but no interface for them. */
+  private static void writeSettings(Object repository, Settings settings) {
+    var setters = new BeanWrapperImpl(repository);
+    setters.setPropertyValue("defaultMaxInactiveInterval", settings.timeout());
+    setters.setPropertyValue("flushMode", settings.flushMode());
+    setters.setPropertyValue("saveMode", settings.saveMode());
+    setters.setPropertyValue("sessionIdGenerator", settings.ids());
+    String namespace = settings.keyPrefix().replaceFirst(":$", "");
+    if (!namespace.isEmpty()) {
+      setters.setPropertyValue("redisKeyNamespace", namespace);
+    }
+    if (repository instanceof RedisIndexedSessionRepository indexed) {
+      indexed.setIndexResolver(settings.indexes());
     }
   }
 

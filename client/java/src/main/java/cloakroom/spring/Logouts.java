@@ -11,6 +11,7 @@ import org.springframework.session.Session;
  */
 record Logouts(Backend backend) {
   static final String DEVICE_LOGGED_OUT = "device logged out";
+  private static final String EXPIRED = "expired by Spring Security";
 
   /** Deletes the session by its stored id, ignoring any new id that has not been saved yet. */
   void delete(CloakroomSession session) {
@@ -25,11 +26,21 @@ record Logouts(Backend backend) {
     RequestState.current().idsWithoutSession.add(stored.id());
   }
 
+  /** Ends a session that {@code expireNow} has marked, with that reason in the history. */
+  void expire(CloakroomSession session) {
+    Stored stored = session.stored();
+    backend.expired().leaveNotice(stored, session.getMaxInactiveInterval());
+    delete(session);
+    if (ListedId.parse(stored.id()) == null) {
+      backend.records().explain(stored.id(), EXPIRED);
+    }
+  }
+
   /** Deletes a session from a listing, which may be a stub. */
   void deleteListed(Session session, ListedId listed) {
     assert listed != null : "the session has a listed id";
     boolean isExpired = Boolean.TRUE.equals(session.getAttribute(ExpiredSessions.ATTRIBUTE));
-    String reason = isExpired ? "expired by Spring Security" : DEVICE_LOGGED_OUT;
+    String reason = isExpired ? EXPIRED : DEVICE_LOGGED_OUT;
     backend.events().deleting(session, listed.handle(), () -> revokeDevice(listed, reason));
   }
 

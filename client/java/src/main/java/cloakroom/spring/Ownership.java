@@ -155,6 +155,30 @@ record Ownership(Backend backend, CloakroomSession session) {
   }
 
   /**
+   * Whether the login waits for Spring's own save. A library logs the customer in, and only then
+   * sets the attribute that an ImpersonatorId bean reads.
+   */
+  boolean awaitsImpersonator() {
+    if (users().impersonatorId() == null || !session.isOwn() || !origin().hasUser()) {
+      return false;
+    }
+    settleImpersonator();
+    String next = ownerAfter(attributes().assigned()).user();
+    return !next.isEmpty() && !next.equals(origin().user()) && !next.equals(stored().user());
+  }
+
+  /**
+   * Returns the employee of a running impersonation, or an empty string. The ImpersonatorId bean is
+   * not asked again, since a token that has expired must not make the session the customer's.
+   */
+  String runningImpersonator() {
+    boolean isRunning = users().impersonatorId() != null && origin().owner().isImpersonating()
+        && origin().fields().containsKey(Stored.fieldOf(users().impersonatorAttribute()))
+        && hasImpersonatorAttribute();
+    return isRunning ? origin().user() : "";
+  }
+
+  /**
    * Removes the attribute after a logout or a login, and keeps the first employee in it during a
    * nested impersonation.
    *
@@ -188,13 +212,17 @@ record Ownership(Backend backend, CloakroomSession session) {
 
   private void checkImpersonator(String name) {
     String named = users().impersonatorOf(session);
-    boolean isOwner = !origin().hasUser() || named.equals(origin().user())
-        || named.equals(stored().user());
-    if (named.isEmpty() || !isOwner) {
+    boolean hasBean = users().impersonatorId() != null;
+    // The bean may find nobody in a value, but the employee must not get the customer's own login.
+    String owner = named.isEmpty() && hasBean ? session.userInAttributes() : named;
+    boolean isOwner = !origin().hasUser() || owner.equals(origin().user())
+        || (!named.isEmpty() && named.equals(stored().user()));
+    if (owner.isEmpty() ? !hasBean : !isOwner) {
       session.discardChanges();
       throw new IllegalStateException("The attribute " + name + " of "
-          + "cloakroom.session.impersonator must be the principal name of the session's user, as "
-          + "a String, Number, UUID or Principal");
+          + "cloakroom.session.impersonator must be the principal name of the session's user, "
+          + (hasBean ? "as the ImpersonatorId bean reads it"
+              : "as a String, Number, UUID or Principal. Others need an ImpersonatorId bean"));
     }
   }
 

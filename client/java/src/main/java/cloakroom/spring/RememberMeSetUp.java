@@ -125,10 +125,9 @@ final class RememberMeSetUp {
   private RememberMe wrap(CookieFormat format) {
     var theirs = (Consumer<Cookie>)
         new DirectFieldAccessor(format.services).getPropertyValue("cookieCustomizer");
-    var guarded = (BrowserSessions.GuardedIdResolver)
-        new DirectFieldAccessor(context.getBean(SessionRepositoryFilter.class))
-            .getPropertyValue("httpSessionIdResolver");
-    var hosts = new SharedHosts(backend.records().commands(), format, theirs, guarded.resolver());
+    context.getBean(SessionRepositoryFilter.class); // It may be lazy, and chooses the resolver.
+    var resolver = context.getBean(ServletConfiguration.Sessions.class).resolver;
+    var hosts = new SharedHosts(backend.records().commands(), format, theirs, resolver);
     var wrapper = new RememberMe(backend, format, hosts);
     Consumer<Cookie> ours = wrapper.linker()::beforeCookieIsSet;
     format.services.setCookieCustomizer(ours.andThen(theirs));

@@ -175,7 +175,7 @@ final class RequestState {
     RequestState state = current();
     state.isInFilters = false;
     try {
-      state.saveIfOwnerChanged();
+      state.saveIfLoginIsComplete();
     } catch (LoginRefusedException refused) {
       ((HttpServletResponse) response).setStatus(HttpServletResponse.SC_FORBIDDEN);
       return;
@@ -237,6 +237,13 @@ final class RequestState {
   void saveIfOwnerChanged() {
     if (ownSession != null) {
       ownSession.saveIfOwnerChanged();
+    }
+  }
+
+  /** Saves a new login now, unless it may yet turn into an impersonation. */
+  void saveIfLoginIsComplete() {
+    if (ownSession != null) {
+      ownSession.saveIfLoginIsComplete();
     }
   }
 

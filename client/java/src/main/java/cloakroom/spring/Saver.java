@@ -2,6 +2,7 @@ package cloakroom.spring;
 
 import cloakroom.spring.link.Commands;
 import java.util.Map;
+import java.util.Set;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.dao.DataAccessException;
@@ -93,8 +94,7 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
     if (session.wasTimedOutByApplication()) {
       backend.logouts().delete(session);
     } else if (session.wasExpiredByRegistry()) {
-      backend.expired().leaveNotice(session.stored(), session.getMaxInactiveInterval());
-      backend.logouts().delete(session);
+      backend.logouts().expire(session);
     }
   }
 
@@ -110,19 +110,21 @@ record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
   private Outcome write() {
     final boolean isNew = !session.stored().isSaved();
     Write write = Write.plan(backend, session, timing);
-    boolean isPassive = session.requestState().isPassive && write.isOnlyBookkeeping();
-    if (isPassive || wouldReplaceNewerCookie(write)) {
+    boolean isPassive = session.requestState().isPassive;
+    if ((isPassive && write.isOnlyBookkeeping()) || wouldReplaceNewerCookie(write)) {
       return Outcome.WITHHELD;
     }
     if (wouldRestoreEndedLogin(write)) {
       dropLogin("its session has ended");
       return Outcome.ENDED;
     }
+    final Set<String> passiveChanges = isPassive ? write.changesOfApplication() : Set.of();
     boolean isSaved = write.returnsToImpersonator() ? sendOrEnd(write) : sendOrLogOut(write);
     if (!isSaved) {
       return Outcome.ENDED;
     }
     session.markSaved(timing);
+    backend.passiveWarning().warnOf(passiveChanges);
     if (write.logsInAnonymousSession() && session.isOwn() && !hasAutomaticLogin()) {
       backend.loginMarkers().markAnonymousLogin(session.requestState());
     }

@@ -1,6 +1,7 @@
 package cloakroom.spring;
 
 import cloakroom.spring.Security.PasswordChecks;
+import cloakroom.spring.config.ImpersonatorId;
 import cloakroom.spring.config.PassiveRequests;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
@@ -16,6 +17,7 @@ import java.util.function.Supplier;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.annotation.Value;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingClass;
@@ -83,11 +85,31 @@ class ServletConfiguration {
     return new FilterRegistrationBean<Filter>(RequestState::lastFilter);
   }
 
+  /**
+   * Saves a login that has waited for an impersonator, just before Spring Session's filter would.
+   * That filter sets no cookie if its own save is refused, although the id may have changed.
+   */
+  @Bean
+  @ConditionalOnBean(ImpersonatorId.class)
+  FilterRegistrationBean<Filter> cloakroomWaitingLoginFilter(
+      @Value(FILTER_ORDER) int sessionsOrder) {
+    var registration = new FilterRegistrationBean<Filter>((request, response, chain) -> {
+      chain.doFilter(request, response);
+      RequestState.current().saveIfOwnerChanged();
+    });
+    registration.setDispatcherTypes(DISPATCHES);
+    registration.setOrder(Math.min(sessionsOrder, Ordered.LOWEST_PRECEDENCE - 1) + 1);
+    return registration;
+  }
+
   /** Spring's standard configuration, with {@link BrowserSessions} and a guarded resolver. */
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnMissingBean(SessionRepositoryFilter.class)
   static class Sessions extends SpringHttpSessionConfiguration {
     private final Backend backend;
+
+    /** The application's resolver, or Spring's default. It is null until the filter is created. */
+    HttpSessionIdResolver resolver;
 
     Sessions(Backend backend) {
       this.backend = backend;
@@ -97,7 +119,7 @@ class ServletConfiguration {
     @Override
     public <S extends Session> SessionRepositoryFilter<? extends Session>
         springSessionRepositoryFilter(SessionRepository<S> repository) {
-      var resolver = (HttpSessionIdResolver)
+      resolver = (HttpSessionIdResolver)
           new DirectFieldAccessor(this).getPropertyValue("httpSessionIdResolver");
       boolean usesCookies = resolver instanceof CookieHttpSessionIdResolver;
       var filter = super.springSessionRepositoryFilter(
@@ -126,7 +148,7 @@ class ServletConfiguration {
         @Override
         public void postHandle(HttpServletRequest request, HttpServletResponse response,
             Object handler, ModelAndView view) {
-          RequestState.current().saveIfOwnerChanged();
+          RequestState.current().saveIfLoginIsComplete();
         }
       });
     }

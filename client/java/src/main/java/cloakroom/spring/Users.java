@@ -1,5 +1,6 @@
 package cloakroom.spring;
 
+import cloakroom.spring.config.ImpersonatorId;
 import cloakroom.spring.config.SessionLabel;
 import java.security.Principal;
 import java.util.UUID;
@@ -13,9 +14,11 @@ import org.springframework.session.Session;
  * Reads from a session's attributes whose it is. {@link Ownership} also considers what is stored.
  *
  * @param impersonatorAttribute the property {@code impersonator}, or null
+ * @param impersonatorId the application's bean, or null
  * @param labels supplies the application's bean, or null
  */
-record Users(Settings settings, String impersonatorAttribute, Supplier<SessionLabel> labels) {
+record Users(Settings settings, String impersonatorAttribute, ImpersonatorId impersonatorId,
+    Supplier<SessionLabel> labels) {
   private static final Log LOG = LogFactory.getLog(Users.class);
 
   /**
@@ -48,6 +51,11 @@ record Users(Settings settings, String impersonatorAttribute, Supplier<SessionLa
   }
 
   Owner ownerOf(Session session) {
+    return ownerOf(session, "");
+  }
+
+  /** Also takes the employee whom the attribute is known to name, or an empty string. */
+  Owner ownerOf(Session session, String knownImpersonator) {
     String shown = shownUserOf(session);
     if (shown.isEmpty()) {
       return Owner.of(shown);
@@ -60,7 +68,7 @@ record Users(Settings settings, String impersonatorAttribute, Supplier<SessionLa
           shown.equals(customer) ? userOfContext(Security.contextBeforeSwitch(context)) : shown;
       return new Owner(employee, customer);
     }
-    String impersonator = impersonatorOf(session);
+    String impersonator = knownImpersonator.isEmpty() ? impersonatorOf(session) : knownImpersonator;
     return impersonator.isEmpty() ? Owner.of(shown) : new Owner(impersonator, shown);
   }
 
@@ -68,11 +76,24 @@ record Users(Settings settings, String impersonatorAttribute, Supplier<SessionLa
   String impersonatorOf(Session session) {
     Object value =
         impersonatorAttribute == null ? null : session.getAttribute(impersonatorAttribute);
+    if (value != null && impersonatorId != null) {
+      return askForImpersonator(value);
+    }
     if (value instanceof Principal principal) {
       return Records.userOf(principal.getName());
     }
     boolean isId = value instanceof String || value instanceof Number || value instanceof UUID;
     return isId ? Records.userOf(value.toString()) : "";
+  }
+
+  private String askForImpersonator(Object value) {
+    try {
+      String name = impersonatorId.of(value);
+      return name == null ? "" : Records.userOf(name);
+    } catch (RuntimeException error) {
+      LOG.error("The ImpersonatorId bean has failed", error);
+      return "";
+    }
   }
 
   /** Returns the owner's label, or an empty string. */

@@ -8,7 +8,9 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
+import java.util.TreeSet;
 import org.springframework.dao.DataAccessException;
 import org.springframework.session.SaveMode;
 import org.springframework.util.Assert;
@@ -167,10 +169,32 @@ final class Write {
   boolean isOnlyBookkeeping() {
     boolean keepsIdAndOwner = (kind == SaveKind.MERGE || kind == SaveKind.CREATE)
         && !session.needsExtending() && !session.isListed();
+    return keepsIdAndOwner && !changesInterval() && changes.keySet().stream()
+        .allMatch(field -> session.attributes().isBookkeeping(field, read));
+  }
+
+  /** Names what the application has changed, except at a login, logout or renewal. */
+  Set<String> changesOfApplication() {
+    Set<String> names = new TreeSet<>();
+    boolean hasEndedLogin =
+        requestState.previousSession != null || requestState.loginEndedElsewhere;
+    if ((kind != SaveKind.MERGE && kind != SaveKind.CREATE) || session.isListed() || hasEndedLogin
+        || requestState.hasCheckedCredential || !owner.equals(read.owner())) {
+      return names;
+    }
+    changes.keySet().stream()
+        .filter(field -> !session.attributes().isBookkeeping(field, read))
+        .filter(field -> !Attributes.isSpringsOwn(field, read))
+        .map(Stored::attributeOf).filter(Objects::nonNull).forEach(names::add);
+    if (changesInterval()) {
+      names.add("maxInactiveInterval");
+    }
+    return names;
+  }
+
+  private boolean changesInterval() {
     Duration interval = read.interval(backend.settings().timeout());
-    return keepsIdAndOwner && session.getMaxInactiveInterval().getSeconds() == interval.getSeconds()
-        && changes.keySet().stream()
-            .allMatch(field -> session.attributes().isBookkeeping(field, read));
+    return session.getMaxInactiveInterval().getSeconds() != interval.getSeconds();
   }
 
   /** Sends the commands. Returns false if the session has ended, or its id was replaced. */

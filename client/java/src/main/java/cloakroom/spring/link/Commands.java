@@ -13,6 +13,7 @@ import java.util.regex.Pattern;
 import org.springframework.core.NestedExceptionUtils;
 import org.springframework.dao.InvalidDataAccessApiUsageException;
 import org.springframework.dao.support.DataAccessUtils;
+import org.springframework.data.redis.RedisConnectionFailureException;
 import org.springframework.data.redis.connection.RedisConnection;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
 
@@ -41,6 +42,13 @@ public record Commands(
       + "|.* version 0\\.[1-7]\\.0 on all nodes)");
 
   private static final String UPGRADE_ADVICE = ". This needs Cloakroom 0.7.0 or later on all nodes";
+
+  /** The errors of Redis and of its proxies for a command that they do not know. */
+  private static final Pattern FOREIGN =
+      Pattern.compile("(?i)(\\w+ )?(unknown|unsupported) command");
+
+  private static final String PROXY_HINT =
+      ". A proxy that passes only Redis's commands, such as twemproxy, cannot serve this store";
 
   // The index of the argument by which a cluster client routes a command.
   private static final int ROUTE_BY_FIRST = 0;
@@ -116,8 +124,8 @@ public record Commands(
   }
 
   /**
-   * Says what to do about a server that lacks the command, and hides session tokens. An error
-   * whose message changes is replaced along with its causes.
+   * Says what to do about a server or proxy that lacks the command, and hides session tokens. An
+   * error whose message changes is replaced along with its causes.
    */
   private static RuntimeException forCaller(
       RuntimeException error, String name, List<Object> args) {
@@ -130,9 +138,14 @@ public record Commands(
     }
     if (isUnsupported(error)) {
       message += UPGRADE_ADVICE;
-    } else if (reply.startsWith("ERR unknown command")) {
+    } else if (FOREIGN.matcher(reply).lookingAt()) {
       message = "ERR this is not a Cloakroom server: it has no SESSION." + name
-          + ". Connect the session store to cloakroom-server instead of Redis or Valkey";
+          + ". Connect the session store to cloakroom-server instead of Redis or Valkey"
+          + PROXY_HINT;
+    } else if (Retries.wasClosedByPeer(error)) {
+      var closed = new RedisConnectionFailureException(message.replaceFirst("\\.?$", PROXY_HINT));
+      closed.addSuppressed(error); // As a cause, it would take the hint's place in many logs.
+      return closed;
     }
     return message.equals(reply) ? error : new InvalidDataAccessApiUsageException(message);
   }

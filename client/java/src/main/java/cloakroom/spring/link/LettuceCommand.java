@@ -86,7 +86,7 @@ final class LettuceCommand {
 
   private Object sendOn(StatefulRedisConnection<byte[], byte[]> connection) {
     if (!connection.isOpen()) {
-      throw new NotSentException(closed());
+      throw new NotSentException(new RedisConnectionException(Retries.RECONNECTING));
     }
     boolean hasAuthAge = AuthAge.indexIn(args) >= 0;
     var reply = new SentOnce(
@@ -139,7 +139,7 @@ final class LettuceCommand {
   }
 
   private static RedisConnectionException closed() {
-    return new RedisConnectionException("The connection has closed");
+    return new RedisConnectionException("The connection has closed without a reply");
   }
 
   private record Keyword(String name) implements ProtocolKeyword {

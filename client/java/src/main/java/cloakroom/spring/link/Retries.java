@@ -7,6 +7,7 @@ import java.util.NoSuchElementException;
 import java.util.Set;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
+import java.util.regex.Pattern;
 import org.springframework.core.NestedExceptionUtils;
 import org.springframework.data.redis.RedisConnectionFailureException;
 
@@ -22,6 +23,13 @@ public final class Retries {
   private static final Set<String> CONNECTION_ERRORS = Set.of(
       "io.lettuce.core.RedisException", "io.lettuce.core.RedisConnectionException",
       "redis.clients.jedis.exceptions.JedisConnectionException");
+
+  /** How the libraries report that the other end has closed a connection that it had accepted. */
+  private static final Pattern CLOSED_BY_PEER = Pattern.compile("Unexpected end of stream"
+      + "|closed (prematurely|without a reply)|Connection (reset|disconnected)|Broken pipe");
+
+  /** The message for a command that finds Lettuce between two connections, whatever the reason. */
+  static final String RECONNECTING = "The connection has closed";
 
   /** What a second run of a command would do. */
   public enum Effect {
@@ -87,6 +95,7 @@ public final class Retries {
       throw new NotSentException(outage.error());
     }
     long beganNanos = System.nanoTime();
+    RuntimeException cause = null;
     for (int attempt = 1; ; attempt++) {
       try {
         return command.get();
@@ -96,14 +105,18 @@ public final class Retries {
         if (failure == Failure.PERMANENT || (mayHaveRun && effect == Effect.ONCE)) {
           throw error;
         }
+        if (cause == null || !wasClosedByPeer(cause)
+            || !Commands.messageOf(error).equals(RECONNECTING)) {
+          cause = error; // A wait for the next connection does not hide why the last has ended.
+        }
         // A load balancer takes seconds to close the connections of a silent primary.
         if (failure == Failure.BROKEN && attempt == 1) {
           beganNanos = System.nanoTime();
         }
         boolean isOutOfTime = System.nanoTime() - beganNanos > RETRY_FOR.toNanos();
         if (isInOutage || isOutOfTime || failure == Failure.TIMEOUT) {
-          waits.outage = new Outage(error, effect, System.nanoTime());
-          throw error;
+          waits.outage = new Outage(cause, effect, System.nanoTime());
+          throw cause;
         }
         LockSupport.parkNanos(RETRY_AFTER.toNanos());
       }
@@ -124,6 +137,11 @@ public final class Retries {
     Failure failure = classify(error);
     return error instanceof NotSentException
         || failure == Failure.BROKEN || failure == Failure.TIMEOUT;
+  }
+
+  /** Whether a connection was accepted, and then closed without a reply. */
+  static boolean wasClosedByPeer(RuntimeException error) {
+    return isUnanswered(error) && CLOSED_BY_PEER.matcher(Commands.messageOf(error)).find();
   }
 
   private static Failure classify(RuntimeException error) {
