@@ -61,7 +61,8 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
      * @param Takeover|null $takeOver the options for migrating existing phpredis sessions
      * @param (\Closure(): array<string, string>)|null $meta returns device metadata, which extends or overrides `agent`
      *     and `ip`
-     * @param string|null $impersonator the key of `$_SESSION` that holds the employee while he impersonates the user
+     * @param string|array<mixed>|null $impersonator the key of `$_SESSION` that holds the employee while he
+     *     impersonates the user, a list of nested keys, or `['key' => one of these, 'id' => fn ($value) => his id]`
      * @param string|(\Closure(array<mixed>): ?string)|null $label the key of the user's label in `$_SESSION`, or a
      *     function that finds it
      */
@@ -71,16 +72,14 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         string|\Closure|null $user = null,
         ?Takeover $takeOver = null,
         ?\Closure $meta = null,
-        ?string $impersonator = null,
+        string|array|null $impersonator = null,
         string|\Closure|null $label = null,
     ) {
         $this->processStart = RequestStart::ofProcess();
         if (!\class_exists(Connection::class, autoload: false)) {
             self::loadClasses();
         }
-        if ($impersonator !== null) {
-            SessionKeys::checkImpersonator($impersonator, $user);
-        }
+        $key = $impersonator === null ? null : SessionKeys::impersonator($impersonator, $user);
         if ($label !== null && $user === null) {
             throw new \InvalidArgumentException('The option "label" needs the option "user"');
         }
@@ -93,7 +92,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             $namespace,
             error_log(...),
         );
-        $this->records = new Records($connection, $namespace, $user, $meta, $oldKeys, $impersonator, $label);
+        $this->records = new Records($connection, $namespace, $user, $meta, $oldKeys, $key, $label);
     }
 
     /** The handler that prepend.php registers. It takes its arguments from `session.save_path` when it is used. */
@@ -252,6 +251,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         if (session_status() === PHP_SESSION_ACTIVE && $this->passive === null) {
             throw new \LogicException('Call passive() before session_start(), which extends the session');
         }
+        if ($this->request->hasExtended && PHP_SAPI !== 'cli') {
+            $this->records->warnings()->latePassiveMark();
+        }
         $this->passive ??= new Passive();
     }
 
@@ -350,7 +352,11 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     private function mustSave(#[\SensitiveParameter] string $id, string $text): bool
     {
         $this->extended = null;
-        return $this->passive?->mustSave($this->request->readOf($id), $text) ?? true;
+        if ($this->passive === null) {
+            $this->request->hasExtended = true;
+            return true;
+        }
+        return $this->passive->mustSave($this->request, $this->records, $this->request->readOf($id), $text);
     }
 
     /** Extends the session that was just read, or prepares a new one, where that is needed. */

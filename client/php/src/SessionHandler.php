@@ -94,7 +94,8 @@ final class SessionHandler extends HandlerBase implements
      * @param bool $recordAddresses whether to record recent client addresses; `$meta` then runs before each read
      * @param mixed $takeover must be null. It has no class, so that Symfony does not autowire it.
      * @param string|null $secret a random string, in place of the server's secret for logins that are sent twice
-     * @param string|null $impersonator the key of `$_SESSION` that holds the employee while he impersonates the user
+     * @param string|array<mixed>|null $impersonator the key of `$_SESSION` that holds the employee while he
+     *     impersonates the user, a list of nested keys, or `['key' => one of these, 'id' => fn ($value) => his id]`
      * @param string|(\Closure(array<mixed>): ?string)|null $label the key of the user's label in `$_SESSION`, an
      *     attribute of Symfony's user, or a function that finds it
      */
@@ -112,7 +113,7 @@ final class SessionHandler extends HandlerBase implements
         bool $recordAddresses = false,
         mixed $takeover = null,
         #[\SensitiveParameter] ?string $secret = null,
-        ?string $impersonator = null,
+        string|array|null $impersonator = null,
         string|\Closure|null $label = null,
     ) {
         if ($takeover !== null) {
@@ -150,8 +151,7 @@ final class SessionHandler extends HandlerBase implements
             $this->site->customer = static fn (array $fields): ?string => Tokens::customer($fields, $firewall);
         }
         if ($impersonator !== null) {
-            SessionKeys::checkImpersonator($impersonator, $user);
-            $this->site->impersonatorKey = $impersonator;
+            $this->site->impersonatorKey = SessionKeys::impersonator($impersonator, $user);
         }
         if ($label !== null) {
             $this->site->label = static fn (array $fields): mixed => is_string($label)
@@ -169,6 +169,9 @@ final class SessionHandler extends HandlerBase implements
         $request = $this->request();
         if ($request->state?->open && !$request->isPassive) {
             throw new \LogicException('Call passive() before session_start(), which extends the session');
+        }
+        if ($request->state?->session->wasReadAsActivity && PHP_SAPI !== 'cli') {
+            $this->site->warnings()->latePassiveMark();
         }
         $request->isPassive = true;
     }

@@ -7,6 +7,12 @@ from certificates import TlsCase
 from tap import RESET, Fault
 
 
+def unread(*words: str) -> str:
+    """PHP code that sends a command with the Predis client `$redis`, and leaves the reply."""
+    return (f"$redis->getConnection()->writeRequest("
+            f"Predis\\Command\\RawCommand::create(...{list(words)}));")
+
+
 class Connections(Pages):
     def test_connection_with_an_unread_reply_is_closed(self) -> None:
         for connect in ("connect", "pconnect"):
@@ -30,7 +36,7 @@ class Connections(Pages):
             self.assertEqual(self.page(f"""require 'Predis/autoload.php';
                 $redis = @new Predis\\Client(['port' => {self.place.port}]);
                 session_set_save_handler(new Cloakroom\\SessionHandler($redis, 'shop'));
-                fwrite($redis->getConnection()->getResource(), "{' '.join(words)}\\r\\n");
+                {unread(*words)}
                 try {{ return session_start(); }} catch (Cloakroom\\StoreException) {{}}
                 session_start(); return $_SESSION;"""), {"user": "bob"}, words)
 
@@ -65,7 +71,7 @@ class Connections(Pages):
         self.assertEqual(self.page(f"""require 'Predis/autoload.php';
             $redis = @new Predis\\Client(['port' => {self.place.port}]);
             session_set_save_handler(new Cloakroom\\SessionHandler($redis, 'shop'));
-            fwrite($redis->getConnection()->getResource(), "GET nothing\\r\\n");
+            {unread("GET", "nothing")}
             session_id('{"a" * 26}'); session_start(); session_abort(); session_id('{"b" * 26}');
             try {{ session_start(); }} catch (Cloakroom\\StoreException) {{}}
             return $_SESSION;"""), [])
@@ -124,7 +130,8 @@ class Repetitions(Pages, TlsCase):
         for client in ("$redis = new Redis(); $redis->connect('127.0.0.1', $port);"
                        "$redis->auth(['nobody', 'wrong']); return $redis;",
                        "require_once 'Predis/autoload.php';"
-                       "return @new Predis\\Client(['port' => $port, 'password' => 'wrong']);"):
+                       "return @new Predis\\Client(['port' => $port, 'username' => 'nobody',"
+                       "'password' => 'wrong']);"):
             self.assertEqual(self.page(f"""$count = 0; $port = {self.place.port};
                 $connect = function () use (&$count, $port) {{ $count++; {client} }};
                 try {{ Cloakroom\\Internal\\Connection::to($connect)->call(['GET', 'key']); }}
@@ -210,6 +217,30 @@ class Errors(Pages):
                     catch (Cloakroom\\StoreException $e) { return $e->getMessage(); }""")
             advice = ". This needs Cloakroom 0.7.0 or later on all nodes" * ("syntax" not in reply)
             self.assertEqual((message, len(sent)), (reply.split(", with args")[0] + advice, 1))
+
+    def test_error_names_a_proxy_that_closes_the_connection_or_refuses_the_command(self) -> None:
+        def message(client: str, port: int) -> str:
+            return self.page(f"""require 'Predis/autoload.php'; $port = {port};
+                $connect = function () use ($port) {{ {client} }};
+                $connection = Cloakroom\\Internal\\Connection::to($connect);
+                try {{ $connection->call(['SESSION.REVOKE', 'shop', 'ana', 'ALL']); }}
+                catch (Cloakroom\\StoreException $e) {{ return $e->getMessage(); }}""")
+
+        for client in ("$r = new Redis(); $r->connect('127.0.0.1', $port, 30, null, 0, 0.5);"
+                       "return $r;",
+                       "return @new Predis\\Client(['port' => $port,"
+                       "'read_write_timeout' => 0.5]);"):
+            tap = self.app.tap
+            with tap.spoiling(Fault.DROPPED, 0, 0):
+                self.assertIn("proxy", message(client, tap.port), client)
+            for error in ("unsupported command 'SESSION.REVOKE'", "ERR unknown command 'SESSION.A'",
+                          "ERR unknown command 'session.revoke', with args beginning with: shop"):
+                with refusing(self.app, error, "REVOKE"):
+                    self.assertIn("proxy", message(client, tap.port), error)
+            with tap.spoiling(Fault.LATE, 0, 30):
+                self.assertNotIn("proxy", message(client, tap.port), client)
+            with tap.refusing_connections():
+                self.assertNotIn("proxy", message(client, tap.port), client)
 
     def test_errors_about_invalid_data_contain_no_session_id(self) -> None:
         drop_in = f"""$redis = new Redis(); $redis->connect('127.0.0.1', {self.place.port});

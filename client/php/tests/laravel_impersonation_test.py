@@ -146,6 +146,37 @@ class Plugin(OwnCode):
 
 
 class Variants(ImpersonationCase):
+    def test_code_that_writes_the_guards_key_keeps_his_remember_cookie(self) -> None:
+        name, key = "Auth::guard()->getRecallerName()", "Auth::guard()->getName()"
+        on_response = f"""class Expire {{ function handle($request, $next) {{
+            return $next($request)->withoutCookie({name}); }} }} $web[] = 'Expire';"""
+        for expire, boot in ((f"cookie()->expire({name});", ""), ("", on_response)):
+            self.setUp()
+            self.page(SAM)
+            cookies = dict(self.browser.other_cookies)
+            self.page(f"""session(['impersonated_by' => 'sam', {key} => 'ana',
+                'parked' => request()->cookie({name})]); {expire}""", boot=boot)
+            self.assertEqual(owners(self.place), [("sam", "ana")])
+            self.page(f"""session([{key} => session()->pull('impersonated_by')]);
+                cookie()->queue({name}, session()->pull('parked'));""")
+            self.assertEqual((self.browser.other_cookies, self.remembered(self.browser)),
+                             (cookies, "sam"))
+
+    def test_enums_name_keys(self) -> None:
+        boot = "enum Key: string { case By = 'by'; case Count = 'count'; } enum Plain { case A; }"
+        boot += "config(['session.cloakroom.impersonator' => Key::By]);"
+        self.page(SAM, boot=boot)
+        self.page("session()->put(Key::By, 'sam'); Auth::loginUsingId('ana');", boot=boot)
+        self.place.call("CONFIG", "RESETSTAT")
+        self.assertEqual(self.page("""session()->put(Plain::A, 'a');
+            return [session()->increment(Key::Count, 3), session()->decrement(Key::Count),
+                session()->get(Plain::A), session()->remove(Plain::A), session('A')];""",
+                                   boot=boot), [3, 2, "a", "a", None])
+        self.assertIn(b"session.incr:calls=2", self.place.call("INFO", "commandstats"))
+        self.assertEqual(owners(self.place), [("sam", "ana")])
+        self.assertIsNone(self.page("""session()->updateAllDevices([], [Key::Count], 'sam');
+            return session('count');""", boot=boot))
+
     def test_order_of_the_steps_does_not_matter_for_the_owner(self) -> None:
         key, login = "session(['by' => 'sam']);", "Auth::loginUsingId('ana');"
         config = json.dumps({"session.cloakroom.impersonator": "by",

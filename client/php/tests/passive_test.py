@@ -1,15 +1,27 @@
 """Tests requests that are no activity, beyond the contract in tests/stores."""
 
+import contextlib
 import json
+import re
+from collections.abc import Iterator
 
 from drop_in_test import SETUP
 from laravel_test import LaravelCase
-from pages import NAMESPACE, PHP, Browser, Pages, example, named, restarted
+from pages import NAMESPACE, PHP, App, Browser, Pages, example, named, restarted
 from symfony_test import SymfonyCase
 import framework_pages_test as manual  # pages.py has put it on the path
 
 CSRF = "$web[] = Illuminate\\Foundation\\Http\\Middleware\\VerifyCsrfToken::class;"
+CHANGED = 'Cloakroom: a passive request has changed "%s", so it extends the session'
 PASSIVE = "Cloakroom\\Laravel\\Passive::class"
+
+
+@contextlib.contextmanager
+def warnings(app: App) -> Iterator[list[str]]:
+    """Collects what the store logs about passive requests meanwhile."""
+    start, lines = len(app.log()), list[str]()
+    yield lines
+    lines += re.findall(r"Cloakroom: .*passive.*\w", app.log()[start:])
 
 
 class Managed(Pages):
@@ -67,6 +79,22 @@ class Managed(Pages):
         self.assertIn("before session_start()", self.page(self.STORE + """session_start();
             try { $store->passive(); } catch (LogicException $e) { return $e->getMessage(); }"""))
 
+    def test_mark_after_the_close_gets_a_warning(self) -> None:
+        with warnings(self.app) as lines:
+            self.page(self.STORE + self.POLLS[0] + "$store->passive();")
+        self.assertEqual(lines, [])
+        with warnings(self.app) as lines:
+            self.page(self.STORE + "session_start(); session_write_close(); $store->passive();")
+        self.assertRegex("".join(lines), "after its session had been extended")
+
+    def test_change_gets_one_warning_but_a_login_or_logout_gets_none(self) -> None:
+        start = self.STORE + "$store->passive(); session_start();"
+        with warnings(self.app) as lines:
+            for code in ("", "unset($_SESSION['user']);", "$_SESSION['user'] = 'ana';",
+                         "$_SESSION['seen'] = 'private';", "$_SESSION['other'] = 1;"):
+                self.page(start + code)
+        self.assertEqual(lines, [CHANGED % "seen"])
+
 
 class DropIn(Managed):
     STORE = "session_set_save_handler($store = store(), false);"
@@ -106,6 +134,20 @@ class Laravel(LaravelCase):
             self.assertEqual(self.page("return Auth::id();", boot=boot + CSRF), "ana")
             self.assertEqual((self.browser.header("Set-Cookie"), self.listed()["deadline"]),
                              (None, before), boot)
+
+    def test_mark_after_the_start_gets_a_warning(self) -> None:
+        with warnings(self.app) as lines:
+            self.page("request()->attributes->set('_passive', true);")
+        self.assertRegex("".join(lines), "after its session had been extended")
+
+    def test_change_gets_one_warning_but_a_login_or_logout_gets_none(self) -> None:
+        for change in ("session(['seen' => 'private']);", "session()->increment('seen');"):
+            self.place.call("FLUSHALL")
+            with warnings(self.app) as lines:
+                for code in (self.LOGIN, "redirect()->guest('/login');", "Auth::logout();",
+                             self.LOGIN, change, "session(['other' => 1]);"):
+                    self.page(code, boot=f"{CSRF} $web[] = {PASSIVE};")
+            self.assertEqual(lines, [CHANGED % "seen"])
 
     def test_bookkeeping_is_not_saved(self) -> None:
         boot = f"""{CSRF} $web[] = Illuminate\\Session\\Middleware\\AuthenticateSession::class;
@@ -150,6 +192,16 @@ class Symfony(SymfonyCase):
             self.assertIsNone(browser.get("/me", passive=1)["user"])
             self.assertIsNone(browser.header("Set-Cookie"), browser.cookie)
         self.assertEqual(browser.user, "ana")
+
+    def test_change_and_late_mark_get_a_warning(self) -> None:
+        with warnings(self.app) as lines:
+            browser = self.login(passive=1)
+            browser.get("/me", passive=1)
+            browser.get("/set", passive=1, key="seen", value="private")
+        self.assertEqual(lines, [CHANGED % "_sf2_attributes/seen"])
+        with warnings(self.app) as lines:
+            browser.get("/me", mark_late=1)
+        self.assertRegex("".join(lines), "after its session had been extended")
 
 
 class SymfonyPage(manual.PageCase):

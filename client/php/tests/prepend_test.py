@@ -24,6 +24,14 @@ class Prepend(Fpm):
             echo $device->actingAs, ' ', $device->meta['user_label'];""")
         self.assertEqual(shown, "8 sam@example.org")
 
+    def test_save_path_names_a_nested_impersonator(self):
+        self.path += "&impersonator[]=support&impersonator[]=by"
+        self.serve()
+        self.page(LOGIN)
+        self.page("session_start(); $_SESSION['support']['by'] = 7; $_SESSION['uid'] = 8;")
+        self.assertEqual(self.page(
+            "echo Cloakroom\\DropInHandler::fromSavePath()->devices(7)[0]->actingAs;"), "8")
+
     def test_prepend_file_leaves_a_page_without_a_session_alone(self):
         self.place.server.stop()
         for self.path in (self.path, "invalid"):

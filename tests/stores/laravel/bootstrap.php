@@ -31,10 +31,11 @@ $app->instance('config', new Illuminate\Config\Repository([
     ],
     'cache' => ['default' => 'redis', 'prefix' => 'shop_cache', 'stores' => ['redis' => ['driver' => 'redis']]],
     'database' => ['redis' => [
-        'client' => getenv('STORE_CLIENT'),
+        'client' => explode('+', getenv('STORE_CLIENT'))[0],
         'options' => ['prefix' => 'shop_database_'],
         'default' => ['host' => '127.0.0.1', 'port' => (int) getenv('STORE_PORT'), 'timeout' => 4]
-            + ['read_timeout' => $timeout, 'read_write_timeout' => $timeout],
+            + ['read_timeout' => $timeout, 'read_write_timeout' => $timeout]
+            + (getenv('STORE_CLIENT') === 'predis+resp3' ? ['protocol' => 3] : []),    // Only Predis 3 knows it.
     ]],
     'logging' => ['default' => 'errorlog', 'channels' => ['errorlog' => ['driver' => 'errorlog']]],
     'session' => [
@@ -66,7 +67,7 @@ $app->instance(ExceptionHandler::class, new class ($app) extends Illuminate\Foun
     public function render($request, Throwable $e): Symfony\Component\HttpFoundation\Response
     {
         if ($e instanceof Cloakroom\StoreException && $this->isHttpException($e)) {
-            return $this->prepareJsonResponse($request, $e);
+            return new Illuminate\Http\JsonResponse(['message' => $e->getMessage()], $e->getStatusCode());
         }
         return new Illuminate\Http\Response($e->getMessage(), 500);
     }

@@ -3,6 +3,7 @@
 declare(strict_types=1);
 
 // STORE_CLIENT is the client, then `+strict` for session.use_strict_mode, and `+` and a session.serialize_handler.
+// `+resp3` chooses that protocol in Predis 3. Earlier versions ignore it.
 
 ini_set('zend.exception_ignore_args', '0');
 ini_set('zend.exception_string_param_max_len', '100');
@@ -19,6 +20,7 @@ function connect(string $client, int $port): Redis|Predis\Client
     if ($client === 'predis') {
         require_once 'Predis/autoload.php';
         $options = ['timeout' => 4, 'read_write_timeout' => $timeout, 'persistent' => $persistent];
+        $options['protocol'] = str_contains(getenv('STORE_CLIENT'), '+resp3') ? 3 : 2;
         return new Predis\Client(['host' => '127.0.0.1', 'port' => $port] + $options);
     }
     ini_set('redis.pconnect.echo_check_liveness', '0');
@@ -31,7 +33,7 @@ $mode = getenv('STORE_MODE');
 $port = (int) getenv('STORE_PORT');
 $variant = explode('+', getenv('STORE_CLIENT'));
 $client = array_shift($variant);
-foreach ($variant as $word) {
+foreach (array_diff($variant, ['resp3']) as $word) {
     $word === 'strict' ? ini_set('session.use_strict_mode', '1') : ini_set('session.serialize_handler', $word);
 }
 if (!getenv('STORE_NO_LIFETIME')) {

@@ -42,6 +42,7 @@ final class Pages implements EventSubscriberInterface
     public function __invoke(Request $request, string $page): JsonResponse
     {
         [$session, $query, $answer] = [$request->getSession(), $request->query->all(), new \stdClass()];
+        isset($query['mark_late']) && $session->start() && $request->attributes->set('_passive', true);
         $call = fn (array $call): mixed => $this->call($request, ...$call);
         $row = static fn (Device $each) =>
             ['handle' => $each->handle, 'current' => $each->current, 'acting_as' => $each->actingAs ?? null]

@@ -31,10 +31,13 @@ final class EarlyLogin
     {
     }
 
-    /** After a refusal, this holds the output back. The page may yet close the session, and catch the error. */
+    /**
+     * Holds the output back after a refusal, because the page may yet close the session and catch the error. So it does
+     * for a login that waits.
+     */
     public function afterNewId(#[\SensitiveParameter] string $id): void
     {
-        if ($this->isRefusedRenewal($id) || $this->refusalOf($id) !== null) {
+        if ($this->awaitsKey() || $this->isRefusedRenewal($id) || $this->refusalOf($id) !== null) {
             ob_start();
         }
     }
@@ -76,6 +79,14 @@ final class EarlyLogin
             (new Cookie())->withdraw();
         }
         Refusal::is($error) ? Refusal::replacePage() : Request::fail();
+    }
+
+    /** Whether the page may yet write the key that turns its login over another user's into an impersonation. */
+    private function awaitsKey(): bool
+    {
+        $login = $this->request->login;
+        return $login !== null && $this->records->impersonator?->toId !== null
+            && (new Owner($this->records, $login))->of($_SESSION)[0] !== $login->user;
     }
 
     private function replacesUser(#[\SensitiveParameter] string $id): bool

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\DropIn;
 
 use Cloakroom\Device;
+use Cloakroom\Internal\ImpersonatorKey;
 use Cloakroom\Internal\Text;
 
 /**
@@ -15,7 +16,7 @@ use Cloakroom\Internal\Text;
  */
 final class Owner
 {
-    private readonly ?string $key;
+    private readonly ?ImpersonatorKey $key;
 
     /** @param Read|null $previous the stored session that the save changes or copies */
     public function __construct(private readonly Records $records, private readonly ?Read $previous)
@@ -32,11 +33,17 @@ final class Owner
     public function of(array $data): array
     {
         $shown = $this->records->userOf([], $data);
-        $employee = $shown === '' ? '' : $this->employeeIn($data);
+        $owner = (string) $this->previous?->user;
+        if ($shown === '' || $owner === '' || $shown === $owner) {
+            return [$shown, ''];
+        }
+        if ($shown === $this->actingAs() && $this->key->hasValueForFunction($data)) {
+            return [$owner, $shown];
+        }
+        $employee = $this->employeeIn($data);
         // A nested impersonation stays the first employee's, whomever the key names now.
-        $isKept = $employee !== '' && ($employee === $this->previous?->user || $this->actingAs() !== '');
-        $owner = $isKept ? $this->previous->user : $shown;
-        return [$owner, $owner === $shown ? '' : $shown];
+        $isKept = $employee !== '' && ($employee === $owner || $this->actingAs() !== '');
+        return $isKept ? [$owner, $shown] : [$shown, ''];
     }
 
     /**
@@ -61,7 +68,7 @@ final class Owner
             return '';
         }
         if ($read->actingAs === null) {
-            $shown = isset($read->fields[$this->key]) ? $this->records->userOf($read->fields) : '';
+            $shown = $this->key->isInFields($read->fields) ? $this->records->userOf($read->fields) : '';
             $read->actingAs = $shown === $read->user ? '' : $shown;
         }
         return $read->actingAs;
@@ -75,15 +82,17 @@ final class Owner
      */
     public function fields(array $fields, string $owner, string $customer): array
     {
-        if ($this->key === null || !isset($fields[$this->key])) {
+        $key = $this->key;
+        if (!$key?->isInFields($fields)) {
             return $fields;
         }
         if ($owner === '' && (string) $this->previous?->user !== '') {
-            unset($fields[$this->key]);
-        } elseif ($customer !== '' && $this->actingAs() !== '') {
-            $fields[$this->key] = $this->previous->fields[$this->key] ?? $fields[$this->key];
+            return $key->copyInto($fields, []);
         }
-        return $fields;
+        $first = $customer !== '' && $this->actingAs() !== '' ? $this->previous->fields : [];
+        $hasChanged = isset($first[$key->field]) && $first[$key->field] !== $fields[$key->field];
+        $isLost = $hasChanged && $key->isInFields($first) && !$this->names($owner, $fields);
+        return $isLost ? $key->copyInto($fields, $first) : $fields;
     }
 
     /**
@@ -114,7 +123,7 @@ final class Owner
     /** Reads what a later copy needs from the previous session, which is about to be destroyed. */
     public function beforeDestroy(): void
     {
-        if ($this->records->label !== null || $this->unrecordedEmployee() !== '') {
+        if ($this->records->label !== null || $this->hasUnrecordedKey()) {
             $this->device();
         }
     }
@@ -140,17 +149,24 @@ final class Owner
      */
     private function timeOfReturn(string $owner): ?int
     {
-        return $owner !== '' && $owner === $this->unrecordedEmployee() ? $this->device()?->created : null;
+        $isReturn = $owner !== '' && $this->hasUnrecordedKey()
+            && $owner === $this->employeeIn($this->key->decode($this->previous->fields));
+        return $isReturn ? $this->device()?->created : null;
     }
 
-    private function unrecordedEmployee(): string
+    private function hasUnrecordedKey(): bool
     {
-        $read = $this->previous;
-        if ($this->key === null || !isset($read->fields[$this->key]) || $this->actingAs() !== '') {
-            return '';
+        return $this->key?->isInFields($this->previous->fields ?? []) && $this->actingAs() === '';
+    }
+
+    /** @param array<string> $fields */
+    private function names(string $employee, array $fields): bool
+    {
+        try {
+            return $this->employeeIn($this->key->decode($fields)) === $employee;
+        } catch (\UnexpectedValueException) {
+            return false;
         }
-        $employee = $this->employeeIn(Fields::data([$this->key => $read->fields[$this->key]]));
-        return $employee === $read->user ? '' : $employee;
     }
 
     private function device(): ?Device
@@ -163,6 +179,6 @@ final class Owner
     /** @param array<mixed> $data */
     private function employeeIn(array $data): string
     {
-        return $this->key === null ? '' : Records::idOf($data[$this->key] ?? null, 'impersonator');
+        return Records::idOf($this->key?->employeeIn($data), 'impersonator');
     }
 }

@@ -7,9 +7,11 @@ namespace Cloakroom\DropIn;
 use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\Ids;
+use Cloakroom\Internal\ImpersonatorKey;
 use Cloakroom\Internal\OldKeys;
 use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Users;
+use Cloakroom\Internal\Warnings;
 use Cloakroom\StoreException;
 
 /** @internal The sessions of one namespace, by id. Nothing about a request is kept here. */
@@ -23,7 +25,7 @@ final class Records
         public readonly string|\Closure|null $user,
         public readonly ?\Closure $meta,
         public readonly ?OldKeys $oldKeys,
-        public readonly ?string $impersonator,
+        public readonly ?ImpersonatorKey $impersonator,
         public readonly string|\Closure|null $label,
     ) {
         if ($namespace === '' || \strlen($namespace) > 255) {
@@ -245,6 +247,11 @@ final class Records
     public function users(): Users
     {
         return new Users($this->connection, $this->namespace);
+    }
+
+    public function warnings(): Warnings
+    {
+        return new Warnings($this->connection, $this->namespace, error_log(...));
     }
 
     /** @param array<string> $fields */

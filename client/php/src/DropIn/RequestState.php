@@ -37,6 +37,8 @@ final class RequestState
     public ?Read $copy = null;
     /** Whether leaveEnded() has discarded the request's data, so that a user in it must have logged in since. */
     public bool $expectsLogin = false;
+    /** Whether PHP has closed a session as an ordinary request's. A later mark cannot make that passive. */
+    public bool $hasExtended = false;
     /** The user's session that PHP has destroyed, until a login under another id shows that this was no logout. */
     public ?Read $destroyed = null;
 
@@ -192,9 +194,8 @@ final class RequestState
         $fields = Fields::ofText($text, $read->fields ?? []);
         $user = $this->records->userOf($fields, $data);
         // Nearly every save is a plain merge. It can begin no login, so it needs neither checks nor further classes.
-        $key = $this->records->impersonator;
         $isPlainMerge = $isStored && !$read->isNew && $user === $read->user && $id !== $this->copy?->id
-            && ($key === null || !isset($read->fields[$key]));
+            && !$this->records->impersonator?->isInFields($read->fields);
         if (!$isPlainMerge) {
             try {
                 $this->saves()->save($id, $text, $fields, $data);

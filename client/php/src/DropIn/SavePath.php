@@ -9,14 +9,15 @@ use Cloakroom\Takeover;
 /** @internal `session.save_path` in the syntax of phpredis. No error quotes it, because it may hold a password. */
 final class SavePath
 {
-    private const TEXTS = ['namespace', 'impersonator', 'prefix', 'persistent', 'persistent_id'];
+    private const TEXTS = ['namespace', 'prefix', 'persistent', 'persistent_id'];
     private const NUMBERS = ['timeout', 'read_timeout', 'retry_interval', 'database', 'weight'];
-    private const OTHERS = ['user', 'label', 'take_over', 'auth', 'stream'];
+    private const OTHERS = ['user', 'impersonator', 'label', 'take_over', 'auth', 'stream'];
     private const TIMEOUT_SECONDS = 5;
 
     public readonly string $namespace;
     public readonly string|\Closure|null $user;
-    public readonly ?string $impersonator;
+    /** @var string|list<string>|null */
+    public readonly string|array|null $impersonator;
     public readonly string|\Closure|null $label;
     public readonly ?Takeover $takeOver;
 
@@ -88,6 +89,9 @@ final class SavePath
             if (in_array($name, self::TEXTS, true) && !is_string($value)) {
                 throw self::invalid("$name must be a single value");
             }
+        }
+        if (!array_is_list((array) ($parameters['impersonator'] ?? []))) {
+            throw self::invalid('impersonator must name a key of $_SESSION, or nested keys as impersonator[]');
         }
         if (isset($parameters['takeover'])) {
             throw self::invalid('takeover is spelled take_over');

@@ -54,7 +54,7 @@ final class Changes
      * @param array<string> $after
      * @return array<?string>
      */
-    private static function between(array $before, array $after): array
+    public static function between(array $before, array $after): array
     {
         return array_diff_assoc($after, $before) + array_fill_keys(array_keys(array_diff_key($before, $after)), null);
     }

@@ -23,11 +23,6 @@ final class Connection
         'SESSION.PUT' => true, 'SESSION.LIST' => true, 'SESSION.READ' => true, 'SESSION.CHECK' => true,
         'SESSION.WHY' => true, 'SESSION.ENDED' => true, 'GET' => true, 'EXISTS' => true, 'TTL' => true,
     ];
-    private const TOKEN_BYTES_MIN = 22;
-    /** Unlike Cloakroom, Redis quotes the arguments of an unknown session command, if it mentions them at all. */
-    private const FROM_REDIS = "/^ERR unknown command .SESSION\.\w+['`](?!, with args beginning with:(?! ['`]))/i";
-    /** The errors of a server, or of a cluster with a node, that lacks a command or option of version 0.7.0. */
-    private const UNSUPPORTED = "/ERR unknown (command|option)|arguments for 'session\.|0\.[2-7]\.0 on all nodes/i";
 
     /** Whether the account has turned out to lack SESSION.EXPLAIN. */
     public bool $isExplainForbidden = false;
@@ -163,11 +158,12 @@ final class Connection
                     $this->outage = null;
                     return $reply;
                 }
-                $error = self::explained($reply, $words)->withStatus();
+                $error = Diagnosis::ofReply($reply, $words)->withStatus();
                 $failure = Failure::of($error, hasTimedOut: false);
             } catch (\Throwable $e) {
                 $error = $e instanceof StoreException ? $e : new StoreException($e->getMessage(), $e);
                 $failure = Failure::of($error, (bool) $client?->hasTimedOut($sentAt));
+                $error = $failure === Failure::Lost ? Diagnosis::ofLoss($error) : $error;
                 $client?->reset();
                 $this->discard?->__invoke();
                 if (!$this->discard && $client?->isBeyondRepair()) {
@@ -183,25 +179,6 @@ final class Connection
                 throw $failure === Failure::Unavailable ? $loss ?? $error : $error;
             }
         }
-    }
-
-    /**
-     * Removes session ids from an error, and says so if the server is the wrong one.
-     *
-     * @param list<string|int> $args
-     */
-    private static function explained(StoreException $error, array $args): StoreException
-    {
-        $reply = $error->getMessage();
-        $secrets = array_filter($args, static fn ($word): bool => \strlen("$word") >= self::TOKEN_BYTES_MIN);
-        $message = str_replace($secrets, '(redacted)', explode(', with args', $reply)[0]);
-        if (preg_match(self::FROM_REDIS, $reply)) {
-            $message = "ERR this is not a Cloakroom server: it has no $args[0]. "
-                . 'Connect the session store to cloakroom-server instead of Redis or Valkey';
-        } elseif (str_starts_with($args[0], 'SESSION.') && preg_match(self::UNSUPPORTED, $reply)) {
-            $message .= '. This needs Cloakroom 0.7.0 or later on all nodes';
-        }
-        return $message === $reply ? $error : new StoreException($message);
     }
 
     /**

@@ -84,7 +84,7 @@ final class CookieScope
     public function warn(): void
     {
         $reason = 'hosts share it, but not their sessions';
-        $this->site->logOnceADay('hosts', Remembered::UNLINKED_WARNING . ": $reason");
+        $this->site->warnings()->log('hosts', Remembered::UNLINKED_WARNING . ": $reason");
     }
 
     private function ownIssuer(): string

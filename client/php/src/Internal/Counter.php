@@ -18,7 +18,10 @@ final class Counter
         if (!is_int($expected) || !$session->isStored() || $session->site->codec->encrypt) {
             return null;
         }
-        $session->isPassive = false;
+        if ($session->isPassive) {
+            $session->site->warnings()->passiveChange([$key]);
+            $session->isPassive = false;
+        }
         self::hideFromOldIds($session, $key, $expected);
         try {
             $sum = $session->site->call('INCR', $session->id, [$key, $amount], static fn ($sum) => $sum === $expected);

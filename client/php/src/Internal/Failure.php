@@ -21,8 +21,10 @@ enum Failure
     /**
      * The clients report a wrong name, password or certificate like a lost connection. phpredis's
      * "AUTH failed while reconnecting" is left out, because a connection that closes at once causes it too.
+     * Predis 3 begins with "Failed:" if the server refuses a command of its set-up.
      */
-    private const MISCONFIGURED = '/getaddrinfo|no such file|certificate|WRONGPASS|NOAUTH|`AUTH` failed|`SELECT`/i';
+    private const MISCONFIGURED = '/getaddrinfo|no such file|certificate|WRONGPASS|NOAUTH|`AUTH` failed|`SELECT`'
+        . '|^Failed: (ERR|NOPERM) /i';
 
     /** @param bool $hasTimedOut whether the attempt has taken as long as the client waits for a reply */
     public static function of(StoreException $error, bool $hasTimedOut): self

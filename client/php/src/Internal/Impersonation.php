@@ -16,23 +16,22 @@ namespace Cloakroom\Internal;
  */
 final class Impersonation
 {
-    /** Precedes the stored value of the key, so that only an impersonated session can decode the way back. */
+    /** Precedes the field that has the key, so that only an impersonated session can decode the way back. */
     private const HIDDEN = '#';
 
     /** Whether the request has removed the session's user, which ends the way back too. */
     public bool $hasLoggedOut = false;
 
     private readonly Site $site;
-    /** @var array<int> In a session that the server has as the customer's: its login time, by the key's employee. */
-    private array $unrecorded = [];
+    /** @var array{array<string>, int}|null The fields and login time of a session with the key, but no `acting_as`. */
+    private ?array $unrecorded = null;
 
     public function __construct(private readonly Session $session)
     {
         $this->site = $session->site;
-        $key = $this->site->impersonatorKey;
-        if ($key !== null && $session->user !== '' && $session->record->actingAs === '' && $session->times !== null) {
-            $employee = $this->employeeIn($this->site->codec->decode([$key => $session->fields()[$key] ?? '']));
-            $this->unrecorded = array_diff_key([$employee => $session->times['auth_at']], [$session->user => 0]);
+        $isOrdinary = $session->user !== '' && $session->record->actingAs === '' && $session->times !== null;
+        if ($isOrdinary && $this->site->impersonatorKey?->isInFields($session->fields(), $this->site->codec)) {
+            $this->unrecorded = [$session->fields(), $session->times['auth_at']];
         }
     }
 
@@ -45,17 +44,21 @@ final class Impersonation
     {
         $session = $this->session;
         $shown = $this->site->userOf($data);
-        if ($shown === '') {
-            return '';
-        }
-        $employee = $this->employeeIn($data);
-        $actingAs = $session->user === '' ? '' : $session->record->actingAs;
-        // A nested impersonation stays the first employee's, whomever the key names now.
-        if ($actingAs !== '' && ($employee !== '' || ($session->outlastsKey && $shown === $actingAs))) {
-            return $session->user;
-        }
         // The page may have ended his session before it set the key. He then gets a new one.
         $known = [$session->user, $session->userRead, $session->firstLogin?->userRead];
+        if ($shown === '' || !array_diff($known, ['', $shown])) {
+            return $shown;
+        }
+        $actingAs = $session->user === '' ? '' : $session->record->actingAs;
+        $goesOn = $session->outlastsKey || $this->site->impersonatorKey?->hasValueForFunction($data);
+        if ($shown === $actingAs && $goesOn) {
+            return $session->user;
+        }
+        $employee = $this->employeeIn($data);
+        // A nested impersonation stays the first employee's, whomever the key names now.
+        if ($actingAs !== '' && $employee !== '') {
+            return $session->user;
+        }
         return $employee !== '' && in_array($employee, $known, true) ? $employee : $shown;
     }
 
@@ -132,34 +135,48 @@ final class Impersonation
      */
     public function timeOfReturn(string $user): ?int
     {
-        return $this->unrecorded[$user] ?? null;
+        if ($this->unrecorded === null || $user === $this->session->userRead) {
+            return null;
+        }
+        [$fields, $authAt] = $this->unrecorded;
+        $employee = $this->employeeIn($this->site->impersonatorKey->decode($fields, $this->site->codec));
+        return $employee === $user ? $authAt : null;
     }
 
     /** Records that the coming login has checked its user's password. */
     public function expectPasswordLogin(): void
     {
-        $this->unrecorded = [];
+        $this->unrecorded = null;
     }
 
     /**
      * Returns the fields in the form in which they are stored.
      *
      * @param array<string> $fields
+     * @param array<mixed> $data the same in decoded form
      * @return array<string>
      */
-    public function hide(array $fields, string $owner, string $customer): array
+    public function hide(array $fields, array $data, string $owner, string $customer): array
     {
         $key = $this->site->impersonatorKey;
-        if ($key === null || !isset($fields[$key])) {
+        if (!$key?->isIn($data)) {
             return $fields;
         }
+        $codec = $this->site->codec;
         if ($customer === '') {
-            return $this->hasLoggedOut ? array_diff_key($fields, [$key => 0]) : $fields;
+            return $this->hasLoggedOut ? $key->copyInto($fields, [], $codec) : $fields;
         }
-        if ($owner !== '') {
-            // The way back always leads to the first employee.
-            $first = $this->session->record->actingAs === '' ? null : $this->reveal()[$key] ?? null;
-            $fields[$key] = self::HIDDEN . ($first ?? $fields[$key]);
+        if ($owner === '') {
+            return $fields;
+        }
+        // The way back always leads to the first employee.
+        $first = $this->session->record->actingAs === '' ? [] : $this->reveal();
+        $hasChanged = isset($first[$key->field]) && $first[$key->field] !== $fields[$key->field];
+        if ($hasChanged && $key->isInFields($first, $codec) && !$this->names($owner, $data)) {
+            $fields = $key->copyInto($fields, $first, $codec);
+        }
+        if (isset($fields[$key->field])) {
+            $fields[$key->field] = self::HIDDEN . $fields[$key->field];
         }
         return $fields;
     }
@@ -168,7 +185,7 @@ final class Impersonation
     public function reveal(): array
     {
         $fields = $this->session->fields();
-        $key = $this->site->impersonatorKey;
+        $key = $this->site->impersonatorKey?->field;
         if ($key !== null && $this->session->user !== '' && str_starts_with($fields[$key] ?? '', self::HIDDEN)) {
             $fields[$key] = substr($fields[$key], strlen(self::HIDDEN));
         }
@@ -176,12 +193,20 @@ final class Impersonation
     }
 
     /** @param array<mixed> $data */
+    private function names(string $employee, array $data): bool
+    {
+        try {
+            return $this->employeeIn($data) === $employee;
+        } catch (\Exception) {
+            return false;
+        }
+    }
+
+    /** @param array<mixed> $data */
     private function employeeIn(array $data): string
     {
-        $key = $this->site->impersonatorKey;
-        $employee = $key === null ? null : $data[$key] ?? null;
         try {
-            return Site::idOf($employee, 'impersonator');
+            return Site::idOf($this->site->impersonatorKey?->employeeIn($data), 'impersonator');
         } catch (\Exception $error) {
             // An object's __get() can throw too, as that of Laravel's collections does.
             return $this->site->hasDefaultKey ? '' : throw $error;

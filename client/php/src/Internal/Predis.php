@@ -12,6 +12,8 @@ use Predis\Connection\StreamConnection;
 final class Predis
 {
     private const NOT_IDEMPOTENT = ['SESSION.INCR', 'SESSION.REVOKE'];
+    /** The maps within a reply whose keys the application chooses. With the keys 0, 1, ..., they look like lists. */
+    private const MAPS = ['fields', 'meta', 'addresses'];
 
     public function __construct(private readonly Client $client)
     {
@@ -39,7 +41,7 @@ final class Predis
         if (self::hasBrokenOff($client->getConnection())) {
             throw new StoreException(Connection::INCOMPLETE);
         }
-        return $failed ? new StoreException($reply) : $reply;
+        return $failed ? new StoreException($reply) : self::flatten($reply);
     }
 
     /** Whether the client's timeout for a reply has passed since that hrtime(). */
@@ -67,6 +69,23 @@ final class Predis
     public function reset(): void
     {
         $this->client->disconnect();
+    }
+
+    /** Turns the maps of RESP3 into the lists of names and values that RESP2 has in their place. */
+    private static function flatten(mixed $reply, bool $isMap = false): mixed
+    {
+        if (!\is_array($reply)) {
+            return $reply;
+        }
+        $isMap = $isMap || !array_is_list($reply);
+        $flat = [];
+        foreach ($reply as $name => $value) {
+            if ($isMap) {
+                $flat[] = "$name";
+            }
+            $flat[] = \is_array($value) ? self::flatten($value, \in_array($name, self::MAPS, true)) : $value;
+        }
+        return $flat;
     }
 
     /** Predis takes a part of a reply's last line for the whole, and so the start of a list for an empty list. */

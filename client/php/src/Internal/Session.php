@@ -62,6 +62,8 @@ final class Session
     public ?array $times = null;
     /** Whether reads extend nothing, and the response leaves the cookie alone. A write or a logout ends this. */
     public bool $isPassive = false;
+    /** Whether the first read has extended the session. A later mark cannot make the request passive. */
+    public bool $wasReadAsActivity = false;
     /** The label of `$userRead`. */
     public string $labelRead = '';
     /** Why the framework, not the user, is logging the session out. The history shows it. */
@@ -126,7 +128,7 @@ final class Session
     {
         $site = $this->site;
         return $this->record->actingAs !== ''
-            || ($site->impersonatorKey !== null && isset($data[$site->impersonatorKey]))
+            || $site->impersonatorKey?->isIn($data)
             || $site->customer?->__invoke($data) !== null;
     }
 
@@ -197,6 +199,7 @@ final class Session
         $this->times = $row;
         if ($this->userRead === null) {
             $this->userRead = $this->user;
+            $this->wasReadAsActivity = !\in_array('NOTOUCH', $options, true);
             $this->labelRead = $meta['user_label'] ?? '';
         }
         if ($this->state === State::Superseded) {
@@ -579,7 +582,7 @@ final class Session
             return [$fields, ''];
         }
         $customer = $this->impersonation()->customerOf($user, $data);
-        return [$this->impersonation->hide($fields, $user, $customer), $customer];
+        return [$this->impersonation->hide($fields, $data, $user, $customer), $customer];
     }
 
     /** @param array<mixed> $data */

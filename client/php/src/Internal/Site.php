@@ -28,7 +28,7 @@ final class Site
     /** @var (\Closure(): ?array<string, ?string>)|null Likewise returns its headers, by lowercase name. */
     public ?\Closure $headers = null;
     /** The session key that holds the employee during an impersonation. */
-    public ?string $impersonatorKey = null;
+    public ?ImpersonatorKey $impersonatorKey = null;
     /** Whether that key is only a default, under which the application may keep something other than a user. */
     public bool $hasDefaultKey = false;
     /** @var (\Closure(array<mixed>): ?string)|null Finds the customer in data whose user is still the employee. */
@@ -294,21 +294,13 @@ final class Site
         }
         if ($left < $seconds - 1) {
             $line = "Cloakroom: the preset of \"$this->namespace\" cuts sessions of $seconds s to $left s";
-            $this->logOnceADay('preset', $line);
+            $this->warnings()->log('preset', $line);
         }
     }
 
-    /** A key on the server enforces this rate limit, because PHP keeps no state between requests. */
-    public function logOnceADay(string $topic, string $line): void
+    public function warnings(): Warnings
     {
-        try {
-            $isFirst = $this->connection->call(['SET', "cloakroom:$topic:$this->namespace", 1, 'NX', 'EX', 86400]);
-        } catch (StoreException) {
-            $isFirst = true;
-        }
-        if ($isFirst) {
-            ($this->log)($line);
-        }
+        return new Warnings($this->connection, $this->namespace, $this->log);
     }
 
     /**

@@ -16,6 +16,7 @@ final class Users
     public const OTHERS_ENDED = 'other devices logged out';
     public const ALL_ENDED = 'logged out everywhere';
     public const PASSWORD_CHANGED = 'password changed';
+    public const USER_DELETED = 'user deleted';
     public const ID_REPLACED = 'session id replaced';
     public const REPLACED_BY_LOGIN = 'replaced by a login';
 

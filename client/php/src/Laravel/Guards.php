@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
+use Cloakroom\Internal\ImpersonatorKey;
 use Illuminate\Contracts\Auth\Authenticatable;
 
 /**
@@ -18,16 +19,15 @@ final class Guards
     public const KEY = '/^login_(.+)_[0-9a-f]{40}$/D';
 
     /** The session key that holds the employee during an impersonation. */
-    public readonly string $impersonatorKey;
+    public readonly ImpersonatorKey $impersonatorKey;
 
     /** @param string $owner the guard whose user owns the session */
     public function __construct(public readonly string $owner, mixed $impersonatorKey)
     {
-        $impersonatorKey ??= config('laravel-impersonate.session_key') ?? 'impersonated_by';
-        if (!is_string($impersonatorKey) || $impersonatorKey === '' || str_contains($impersonatorKey, '.')) {
-            throw new \InvalidArgumentException('The option "impersonator" must name a top-level key of the session');
-        }
-        $this->impersonatorKey = $impersonatorKey;
+        $this->impersonatorKey = ImpersonatorKey::of(
+            $impersonatorKey ?? config('laravel-impersonate.session_key') ?? 'impersonated_by',
+            static fn (mixed $key): mixed => is_string($key = SessionKeys::nameOf($key)) ? explode('.', $key) : null,
+        );
     }
 
     /** @param array<mixed> $data */
@@ -39,7 +39,7 @@ final class Guards
             return null;
         }
         $isAway = $user === null && $from === $this->owner && self::userOf($to, $data) !== null;
-        return $isAway ? $data[$this->impersonatorKey] : $user;
+        return $isAway ? $this->impersonatorKey->employeeIn($data) : $user;
     }
 
     /**
@@ -88,7 +88,7 @@ final class Guards
      */
     private function crossing(array $data): ?array
     {
-        if (!isset($data[$this->impersonatorKey])) {
+        if (!$this->impersonatorKey->isIn($data)) {
             return null;
         }
         $from = $data[config('laravel-impersonate.session_guard') ?? 'impersonator_guard'] ?? null;
@@ -103,7 +103,7 @@ final class Guards
     }
 
     /** @param array<mixed> $data */
-    private static function userOf(string $guard, array $data): mixed
+    public static function userOf(string $guard, array $data): mixed
     {
         $keys = preg_grep('/^login_' . preg_quote($guard, '/') . '_[0-9a-f]{40}$/', array_keys($data));
         $id = $keys ? $data[reset($keys)] : null;

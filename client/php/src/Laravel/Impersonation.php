@@ -29,28 +29,40 @@ final class Impersonation
     }
 
     /**
-     * Prepares the attributes for a guard that is about to set its key.
+     * Prepares the attributes for the guard that owns the session, which is about to set its key.
      *
      * @param array<mixed> $attributes
      * @param bool $hasPassword whether the guard has checked this user's password
      * @return array<mixed>
      */
-    public function beforeGuardLogin(array $attributes, string $key, mixed $user, bool $hasPassword): array
+    public function beforeOwnersLogin(array $attributes, bool $hasPassword): array
+    {
+        $key = $this->guards->impersonatorKey;
+        $this->isOver = $hasPassword;
+        if ($hasPassword) {
+            $this->session->impersonation()->expectPasswordLogin();
+            $attributes = $key->removeFrom($attributes);
+        }
+        $this->session->outlastsKey = $key->isIn($attributes);
+        return $attributes;
+    }
+
+    /**
+     * Returns the attributes with the digest of the employee's password if they enter an impersonation, and without it
+     * if they have none.
+     *
+     * @param array<mixed> $attributes
+     * @return array<mixed>
+     */
+    public function withPasswordDigest(array $attributes): array
     {
         $session = $this->session;
-        $guards = $this->guards;
-        if (preg_replace(Guards::KEY, '$1', $key) === $guards->owner) {
-            $this->isOver = $hasPassword;
-            if ($hasPassword) {
-                $session->impersonation()->expectPasswordLogin();
-                unset($attributes[$guards->impersonatorKey]);
-            }
-            $session->outlastsKey = isset($attributes[$guards->impersonatorKey]);
-        }
-        if ($session->customerIn([$key => $user] + $attributes) === '') {
+        $hash = "password_hash_{$this->guards->owner}";
+        $hasHash = isset($attributes[$hash]) || isset($session->fields()[$hash]);
+        if ($session->customerIn($attributes) === '') {
             unset($attributes[self::PASSWORD]);
-        } elseif ($session->record->actingAs === '' && isset($attributes["password_hash_$guards->owner"])) {
-            $attributes[self::PASSWORD] = $this->passwordDigest();
+        } elseif ($session->record->actingAs === '' && $hasHash) {
+            $attributes[self::PASSWORD] = $this->passwordDigest($session->userOf($attributes));
         }
         return $attributes;
     }
@@ -111,7 +123,8 @@ final class Impersonation
     public function logOutIfPasswordChanged(array $attributes): bool
     {
         $known = $attributes[self::PASSWORD] ?? null;
-        if ($known === null || $this->session->user === '' || $known === $this->passwordDigest()) {
+        $employee = $this->session->user;
+        if ($known === null || $employee === '' || $known === $this->passwordDigest($employee)) {
             return false;
         }
         $this->session->logoutDetail = Users::PASSWORD_CHANGED;
@@ -151,8 +164,8 @@ final class Impersonation
         return $guard === null ? null : $exchange->call($guard);
     }
 
-    private function passwordDigest(): string
+    private function passwordDigest(string $user): string
     {
-        return hash('sha256', (string) $this->guards->find($this->session->user)?->getAuthPassword());
+        return hash('sha256', (string) $this->guards->find($user)?->getAuthPassword());
     }
 }

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
+use Cloakroom\Internal\Changes;
 use Illuminate\Http\Request;
 use Illuminate\Routing\MiddlewareNameResolver;
 use Illuminate\Support\Arr;
@@ -52,6 +53,29 @@ final class Passive
      */
     public static function hasChanges(RequestState $state, array $attributes): bool
     {
+        return $state->session->newLifetime !== null || self::changedKeys($state, $attributes);
+    }
+
+    /**
+     * @internal Names the keys that make a passive request count as activity, unless it logs in or out.
+     *
+     * @param array<mixed> $attributes
+     */
+    public static function warn(RequestState $state, array $attributes): void
+    {
+        $session = $state->session;
+        $keys = self::changedKeys($state, $attributes);
+        if (!preg_grep(Guards::KEY, $keys) && $session->userOf($attributes) === $session->user) {
+            $session->site->warnings()->passiveChange($keys);
+        }
+    }
+
+    /**
+     * @param array<mixed> $attributes
+     * @return list<string|int>
+     */
+    private static function changedKeys(RequestState $state, array $attributes): array
+    {
         $session = $state->session;
         $stored = $session->data();
         $always = array_fill_keys(array_diff(Store::HOUSEKEEPING, ['_token']), true);
@@ -64,6 +88,6 @@ final class Passive
             }
             return $session->site->codec->encode(array_diff_key($data + ['url' => null], $always, $added));
         };
-        return $session->newLifetime !== null || $own($attributes) != $own($stored);
+        return array_keys(Changes::between($own($stored), $own($attributes)));
     }
 }

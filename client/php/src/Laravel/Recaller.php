@@ -66,12 +66,17 @@ final class Recaller
         $cookies = [];
         foreach (cookie()->getQueuedCookies() as $cookie) {
             $parsed = self::parse($cookie->getName(), $cookie->getValue(), $cookie);
-            $isDeletion = !$cookie->getValue() && preg_match(self::NAME, $cookie->getName());
+            $isDeletion = !$cookie->getValue() && self::isName($cookie->getName());
             if ($parsed || $isDeletion) {
                 $cookies[$cookie->getName()] = $parsed;
             }
         }
         return $cookies;
+    }
+
+    public static function isName(string $name): bool
+    {
+        return (bool) preg_match(self::NAME, $name);
     }
 
     public static function delete(string $name): void
@@ -183,7 +188,7 @@ final class Recaller
 
     private static function parse(string $name, #[\SensitiveParameter] mixed $text, ?Cookie $queued): ?self
     {
-        if (!is_string($text) || !preg_match(self::NAME, $name)) {
+        if (!is_string($text) || !self::isName($name)) {
             return null;
         }
         [$value, $secret] = explode(self::SECRET, $text, 2) + [1 => null];

@@ -8,6 +8,7 @@ use Cloakroom\Internal\Session;
 use Cloakroom\Internal\State;
 use Cloakroom\Internal\Users;
 use Cloakroom\StoreException;
+use Illuminate\Auth\Events\Login;
 use Illuminate\Contracts\Auth\Authenticatable;
 use Illuminate\Session\Middleware\AuthenticateSession;
 use Symfony\Component\HttpFoundation\Cookie;
@@ -41,6 +42,10 @@ final class RequestState
     public ?string $loginId = null;
     /** @var array<string, mixed> the keys of guards whose login is not stored yet, with their previous values */
     public array $logins = [];
+    /** Whether the owner's pending login waits for the save, because a plugin may yet write the impersonator's key. */
+    public bool $loginWaits = false;
+    /** The event of that login, if the guard has fired one. */
+    public ?Login $waitingEvent = null;
     /** @var array<string, string> The users whose passwords the guards have accepted, by guard. */
     public array $checkedPasswords = [];
     /** This is null unless the request has had to do with an impersonation. */
@@ -87,6 +92,26 @@ final class RequestState
     }
 
     /**
+     * Whether the request has to do with an impersonation.
+     *
+     * @param array<mixed> $attributes
+     */
+    public function concernsImpersonation(array $attributes): bool
+    {
+        return $this->session->impersonation !== null || $this->session->mayImpersonate($attributes);
+    }
+
+    /**
+     * Whether it is still open if the pending login is an impersonation.
+     *
+     * @param array<mixed> $attributes
+     */
+    public function awaitsKey(array $attributes): bool
+    {
+        return $this->loginWaits && $this->session->customerIn($attributes) === '';
+    }
+
+    /**
      * Whether a guard's login in the attributes only enters, continues or leaves an impersonation.
      *
      * @param array<mixed> $attributes
@@ -105,19 +130,30 @@ final class RequestState
     public function beforeGuardLogin(array $attributes, string $key, mixed $user): array
     {
         $session = $this->session;
-        if ($session->impersonation !== null || $session->mayImpersonate($attributes)) {
-            $checked = $this->checkedPasswords[preg_replace(Guards::KEY, '$1', $key)] ?? null;
-            $hasPassword = $checked !== null && $checked === (string) $user;
-            $attributes = $this->impersonation()->beforeGuardLogin($attributes, $key, $user, $hasPassword);
+        $guard = preg_replace(Guards::KEY, '$1', $key);
+        $hasPassword = isset($this->checkedPasswords[$guard]) && $this->checkedPasswords[$guard] === (string) $user;
+        if ($guard === $this->guards->owner && $this->concernsImpersonation($attributes)) {
+            $attributes = $this->impersonation()->beforeOwnersLogin($attributes, $hasPassword);
         }
+        $this->loginWaits = $this->guards->impersonatorKey->toId !== null && $guard === $this->guards->owner
+            && !$hasPassword && !$this->answered
+            && !in_array($session->userRead, [null, '', $session->site->userOf([$key => $user] + $attributes)], true);
         // A worker that lacks the encryption key finds no user in the session. That is no logout, and the remember
         // cookie must still work. Neither is the logout with which a plugin enters or leaves an impersonation.
         $hasUser = $session->site->userOf($session->data()) !== '';
-        if ($hasUser && !$this->isImpersonation([$key => $user] + $attributes)) {
+        if ($hasUser && !$this->loginWaits && !$this->isImpersonation([$key => $user] + $attributes)) {
             $this->saveLogout($attributes);
         }
         $this->logins += [$key => $attributes[$key] ?? null];
         return $attributes;
+    }
+
+    public function forgetPendingLogins(): void
+    {
+        $this->logins = [];
+        $this->nextId = null;
+        $this->loginWaits = false;
+        $this->waitingEvent = null;
     }
 
     public function afterLogout(string $guard): void
@@ -255,6 +291,9 @@ final class RequestState
                 $seconds = $this->session->chosenLifetime();
                 $headers->setCookie($seconds ? $cookie->withExpires(time() + $seconds) : $cookie);
                 StartSession::keepFromSharedCaches($response);
+            } elseif ($this->impersonation?->hasSwitched && $cookie->isCleared() && Recaller::isName($name)) {
+                // See Impersonation::keepRememberCookies().
+                $headers->removeCookie($name, $cookie->getPath(), $cookie->getDomain());
             }
         }
         // The application may have deleted a remember cookie, without a logout.

@@ -10,9 +10,12 @@ use Illuminate\Auth\Events\Authenticated;
 use Illuminate\Auth\Events\CurrentDeviceLogout;
 use Illuminate\Auth\Events\Login;
 use Illuminate\Auth\Events\Logout;
+use Illuminate\Auth\Events\OtherDeviceLogout;
 use Illuminate\Auth\Events\PasswordReset;
 use Illuminate\Auth\Events\Validated;
+use Illuminate\Contracts\Auth\Authenticatable;
 use Illuminate\Contracts\Container\Container;
+use Illuminate\Database\Eloquent\Model;
 use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Routing\Events\RouteMatched;
 use Illuminate\Session\Middleware\StartSession as LaravelStartSession;
@@ -83,6 +86,27 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
             [Attempting::class, Validated::class, PasswordReset::class],
             fn (object $event) => $this->followPasswordCheck($event, $guard),
         );
+        $this->followEndedLogins($guard);
+    }
+
+    private function followEndedLogins(string $guard): void
+    {
+        $ended = static fn () => config('session.driver') === 'cloakroom' ? new EndedLogins($guard) : null;
+        $events = $this->app['events'];
+        $events->listen(OtherDeviceLogout::class, static function (OtherDeviceLogout $event) use ($ended): void {
+            $ended()?->afterOtherDeviceLogout($event->guard, $event->user);
+        });
+        $events->listen(PasswordReset::class, static function (PasswordReset $event) use ($ended): void {
+            if ($event->user instanceof Authenticatable) {
+                $ended()?->afterPasswordReset($event->user);
+            }
+        });
+        $events->listen('eloquent.deleted: *', static function (string $event, array $payload) use ($ended): void {
+            $model = $payload[0] ?? null;
+            if ($model instanceof Model && $model instanceof Authenticatable) {
+                $ended()?->afterDelete($model);
+            }
+        });
     }
 
     /**

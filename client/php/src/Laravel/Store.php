@@ -28,7 +28,9 @@ use Symfony\Component\HttpFoundation\Response;
  */
 final class Store extends \Illuminate\Session\Store
 {
-    use Devices;
+    use Devices {
+        updateAllDevices as private updateKeys;
+    }
 
     /** @internal */
     public const HOUSEKEEPING = ['_token', '_flash', '_previous', RequestState::COOKIE_SENT, RequestState::RELINK];
@@ -69,6 +71,17 @@ final class Store extends \Illuminate\Session\Store
     public function rememberedFor(): ?int
     {
         return $this->requestState()?->session->chosenLifetime();
+    }
+
+    /**
+     * Sets and removes keys in all of the user's sessions, including the current one. Returns the session count.
+     *
+     * @param array<mixed> $set the values by key
+     * @param list<string|int|\UnitEnum> $remove
+     */
+    public function updateAllDevices(array $set = [], array $remove = [], string|int|null $user = null): int
+    {
+        return $this->updateKeys($set, array_map(SessionKeys::nameOf(...), $remove), $user);
     }
 
     /** @internal Runs the middleware for a request, or for a sub-request within it. */
@@ -136,12 +149,16 @@ final class Store extends \Illuminate\Session\Store
         if ($state === null) {
             return;
         }
+        if ($isOwner && $state->awaitsKey($this->attributes)) {
+            $state->waitingEvent = $event;
+            return;
+        }
         if ($state->logins) {
-            // migrate() has left this login unsaved, because the request's earlier login has ended.
+            // migrate() has left this login unsaved, because it has waited or the request's earlier login has ended.
             if ($isOwner && $state->session->customerIn($this->attributes) === '') {
                 $state->session->login()->allow();
             }
-            $this->changeId($state);
+            $this->changeId($state, $state->nextId);
         }
         if ($isOwner) {
             $state->idChange()->forgetEvicted($event->user);
@@ -203,6 +220,7 @@ final class Store extends \Illuminate\Session\Store
     /** Gets a session value. A guard that does not find its key tries its "remember me" cookie next. */
     public function get($key, $default = null): mixed
     {
+        $key = SessionKeys::nameOf($key);
         $state = $this->requestState();
         if ($key === '_token') {
             $this->expose();
@@ -221,6 +239,7 @@ final class Store extends \Illuminate\Session\Store
     /** Sets session values and detects logins: an auth guard logs in by setting its key and then calling migrate(). */
     public function put($key, $value = null): void
     {
+        $key = SessionKeys::nameOf($key);
         $state = $this->requestState();
         if ($state === null && app()->bound('request')) {
             $this->owner = \WeakReference::create(request());
@@ -239,6 +258,7 @@ final class Store extends \Illuminate\Session\Store
     /** Removes a session value. A guard logs out by removing its key. */
     public function remove($key): mixed
     {
+        $key = SessionKeys::nameOf($key);
         $value = parent::remove($key);
         $state = $this->requestState();
         if ($state !== null && $state->session->record->actingAs !== '') {
@@ -250,7 +270,8 @@ final class Store extends \Illuminate\Session\Store
     /** Increments a value. For a top-level integer this is atomic, so no concurrent increment is lost. */
     public function increment($key, $amount = 1): mixed
     {
-        $isPlain = is_string($key) && !str_contains($key, '.') && is_int($amount)
+        $key = SessionKeys::nameOf($key);
+        $isPlain = (is_int($key) || (is_string($key) && !str_contains($key, '.'))) && is_int($amount)
             && !request()->attributes->get('precognitive');
         if (!$isPlain) {
             return parent::increment($key, $amount);
@@ -259,7 +280,7 @@ final class Store extends \Illuminate\Session\Store
         if ($session === null) {
             return parent::increment($key, $amount);
         }
-        $sum = Counter::add($session, $key, $this->get($key), $amount);
+        $sum = Counter::add($session, "$key", $this->get($key), $amount);
         if ($sum === null) {
             return parent::increment($key, $amount);
         }
@@ -276,11 +297,17 @@ final class Store extends \Illuminate\Session\Store
         if ($this->id !== $state->session->id) {
             throw new \LogicException('Call start() after setId(), or migrate() for a new id');
         }
-        if ($state->session->isPassive && !Passive::hasChanges($state, $this->attributes)) {
-            $this->started = false;
-            return;
+        $this->storePendingSwitch($state);
+        if ($state->session->isPassive) {
+            if (!Passive::hasChanges($state, $this->attributes)) {
+                $this->started = false;
+                return;
+            }
+            Passive::warn($state, $this->attributes);
+            $state->session->isPassive = false;
+        } elseif ($state->session->wasReadAsActivity && request()->attributes->get(Passive::ATTRIBUTE)) {
+            $this->site->warnings()->latePassiveMark();
         }
-        $state->session->isPassive = false;
         $state->impersonation?->keepRememberCookies($this->attributes);
         $recallers = $this->rememberMe->takeQueued();
         $beforeAging = $this->attributes;
@@ -394,8 +421,37 @@ final class Store extends \Illuminate\Session\Store
         return array_intersect_assoc($fields, $own);
     }
 
+    /**
+     * Stores a login that has waited for the impersonator's key, and an impersonation whose code has written the
+     * guard's key itself. Which remember cookies the response may have depends on the outcome.
+     */
+    private function storePendingSwitch(RequestState $state): void
+    {
+        if (!$state->loginWaits && !($state->logins && $state->isImpersonation($this->attributes))) {
+            return;
+        }
+        $event = $state->waitingEvent;
+        [$state->loginWaits, $state->waitingEvent] = [false, null];
+        $state->logins = $state->changedLogins($this->attributes);
+        try {
+            if ($state->logins && $event !== null) {
+                $this->afterLogin($event, isOwner: true);
+            } elseif ($state->logins) {
+                $this->changeId($state, $state->nextId);
+            }
+        } catch (\Throwable $e) {
+            // The guard has queued the login's remember cookie. A logout before the login must hold too.
+            $this->rememberMe->takeQueued();
+            $state->saveLogout($this->attributes);
+            throw $e;
+        }
+    }
+
     private function logInOrRenew(RequestState $state): bool
     {
+        if ($state->awaitsKey($this->attributes)) {
+            return true;
+        }
         if ($state->logins && !$state->isImpersonation($this->attributes)) {
             $hasEnded = $state->session->login()->hasEnded();
             if ($hasEnded) {
@@ -468,8 +524,7 @@ final class Store extends \Illuminate\Session\Store
         $this->id = $state->session->id;
         $state->impersonation = null;
         $state->exposed = false;
-        $state->logins = [];
-        $state->nextId = null;
+        $state->forgetPendingLogins();
     }
 
     /**
@@ -483,11 +538,13 @@ final class Store extends \Illuminate\Session\Store
     ): bool {
         $session = $state->session;
         $logins = $state->logins;
-        $state->logins = [];
-        $state->nextId = null;
+        $state->forgetPendingLogins();
         $oldId = $session->id;
         $user = $session->userOf($this->attributes);
         $isImpersonation = $state->isImpersonation($this->attributes);
+        if ($logins && $state->concernsImpersonation($this->attributes)) {
+            $this->attributes = $state->impersonation()->withPasswordDigest($this->attributes);
+        }
         $session->isPassive = false;
         try {
             $this->unanswered()->saveLogout($this->attributes);
@@ -548,6 +605,7 @@ final class Store extends \Illuminate\Session\Store
         if ($state === null) {
             return new Session($this->site);
         }
+        $this->storePendingSwitch($state);
         $state->logins = $state->changedLogins($this->attributes);
         if ($state->nextId !== null || $state->hasNewLogin($this->attributes)) {
             $this->changeId($state, $state->nextId);
@@ -611,7 +669,7 @@ final class Store extends \Illuminate\Session\Store
 
     private function sessionKeys(): SessionKeys
     {
-        return new SessionKeys($this->guards->impersonatorKey);
+        return new SessionKeys($this->guards->impersonatorKey->field);
     }
 
     private function afterUpdate(array $changes): void

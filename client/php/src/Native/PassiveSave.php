@@ -4,6 +4,8 @@ declare(strict_types=1);
 
 namespace Cloakroom\Native;
 
+use Cloakroom\Internal\Changes;
+use Cloakroom\Internal\Codec;
 use Cloakroom\Symfony\Bags;
 use Cloakroom\Symfony\Tokens;
 
@@ -21,11 +23,8 @@ final class PassiveSave
     public static function skips(RequestState $state, array $data): bool
     {
         $session = $state->session;
-        $hasActed = $state->nextId !== null
-            || $session->newLifetime !== null
-            || Tokens::logins($data) != Tokens::logins($state->stored)
-            || $session->customerIn($data) !== $session->record->actingAs;
-        if ($hasActed || self::ownFields($state, $data) != self::ownFields($state, $session->data())) {
+        $hasActed = $session->newLifetime !== null || self::hasActed($state, $data);
+        if ($hasActed || self::changedKeys($session->data(), $data)) {
             return false;
         }
         if ($state->bySymfony && $session->cookieId === null && !$state->open) {
@@ -37,13 +36,38 @@ final class PassiveSave
     }
 
     /**
+     * Names the keys that make a passive request count as activity, unless it logs in or out.
+     *
      * @param array<mixed> $data
-     * @return array<string>
      */
-    private static function ownFields(RequestState $state, array $data): array
+    public static function warn(RequestState $state, array $data): void
     {
-        $fields = Bags::split($data);
-        $bookkeeping = array_flip(preg_grep(self::BOOKKEEPING, array_keys($fields)));
-        return $state->session->site->codec->encode(array_diff_key($fields, $bookkeeping));
+        $session = $state->session;
+        if (!self::hasActed($state, $data) && $state->userOf($data) === $session->user) {
+            $session->site->warnings()->passiveChange(self::changedKeys($session->data(), $data));
+        }
+    }
+
+    /**
+     * @param array<mixed> $before
+     * @param array<mixed> $after
+     * @return list<string|int> the keys, or Symfony's attributes, that the application has changed
+     */
+    public static function changedKeys(array $before, array $after): array
+    {
+        $own = static function (array $data): array {
+            $fields = Bags::split($data);
+            $bookkeeping = array_flip(preg_grep(self::BOOKKEEPING, array_keys($fields)));
+            return (new Codec())->encode(array_diff_key($fields, $bookkeeping));
+        };
+        return array_keys(Changes::between($own($before), $own($after)));
+    }
+
+    /** @param array<mixed> $data */
+    private static function hasActed(RequestState $state, array $data): bool
+    {
+        return $state->nextId !== null
+            || Tokens::logins($data) != Tokens::logins($state->stored)
+            || $state->session->customerIn($data) !== $state->session->record->actingAs;
     }
 }

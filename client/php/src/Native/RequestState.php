@@ -228,6 +228,9 @@ final class RequestState
             }
             $data ??= $this->fields();
             if (!$this->session->isPassive || !PassiveSave::skips($this, $data)) {
+                if ($this->session->isPassive) {
+                    PassiveSave::warn($this, $data);
+                }
                 $this->session->isPassive = false;
                 $this->store($data);
                 $this->stored = $data;

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Native;
 
+use Cloakroom\Internal\ImpersonatorKey;
 use Cloakroom\Internal\Keys;
 use Cloakroom\Internal\Update;
 use Cloakroom\Symfony\Bags;
@@ -17,20 +18,26 @@ final class SessionKeys implements Keys
     /** @param bool $splitsBags whether the handler stores each of Symfony's attributes in a field of its own */
     public function __construct(
         private readonly string|\Closure $user,
-        private readonly ?string $impersonator,
+        private readonly ?ImpersonatorKey $impersonator,
         private readonly bool $splitsBags,
     ) {
     }
 
-    /** Throws unless the option `impersonator` can be a key of its own. */
-    public static function checkImpersonator(string $key, string|\Closure|null $user): void
+    /**
+     * Reads the option `impersonator`. Throws unless it is a key of its own.
+     *
+     * @param string|array<mixed> $option
+     */
+    public static function impersonator(string|array $option, string|\Closure|null $user): ImpersonatorKey
     {
         if ($user === null) {
             throw new \InvalidArgumentException('The option "impersonator" needs the option "user"');
         }
-        if ($key === '' || $key === $user) {
+        $key = ImpersonatorKey::of($option);
+        if ($key->field === $user && !$key->isNested()) {
             throw new \InvalidArgumentException('The option "impersonator" must name another session key than "user"');
         }
+        return $key;
     }
 
     public function whyRefused(string|int $key): ?string
@@ -43,7 +50,7 @@ final class SessionKeys implements Keys
         };
         return match (true) {
             !$fits => "the session.serialize_handler \"$format\" cannot store such a name",
-            $key === $this->impersonator, str_starts_with("$key", '_security_') => self::HOLDS_USER,
+            "$key" === $this->impersonator?->field, str_starts_with("$key", '_security_') => self::HOLDS_USER,
             (bool) preg_match('/^(_sf2_|_symfony_flashes)/', "$key") => 'it belongs to Symfony',
             default => null,
         };

@@ -214,6 +214,10 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
 
     public function beforeSave(ResponseEvent $event): void
     {
+        $isMarked = $event->isMainRequest() && $event->getRequest()->attributes->get(self::PASSIVE);
+        if ($isMarked && $this->store->requestState()?->session->wasReadAsActivity) {
+            $this->store->site->warnings()->latePassiveMark();
+        }
         $this->storeLoginAndLinkCookie($event);
     }
 
