@@ -60,6 +60,17 @@ class Managed(Pages):
                          (1, None))
 
 
+class Connections(Pages):
+    def test_refused_connection_is_retried(self) -> None:
+        with self.app.tap.refusing_connections():
+            self.assertEqual(self.page(f"""require 'Predis/autoload.php';
+                $ports = [{self.place.port}, {self.app.tap.port}];
+                $connect = function () use (&$ports) {{
+                    return @new Predis\\Client(['port' => array_pop($ports)]);
+                }};
+                return Cloakroom\\Internal\\Connection::to($connect)->call(['EXISTS', 'a']);"""), 0)
+
+
 class DropIn(Managed):
     HANDLER = "DropInHandler"
 

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\Internal;
 
 use Cloakroom\StoreException;
+use Predis\Connection\Resource\Exception\StreamInitException;
 
 /** @internal Why a command has failed, as far as that decides whether it is sent again. */
 enum Failure
@@ -35,10 +36,11 @@ enum Failure
         if (!$error->is('')) {
             return $error->isLostReply() ? self::Lost : self::Permanent;
         }
-        // Frameworks turn the warnings of a broken socket into an ErrorException.
+        // Frameworks turn the warnings of a broken socket into an ErrorException. Predis 3 has a class of its own for
+        // a connection that it cannot open.
         $cause = $error->getPrevious();
         $isFromClient = $cause instanceof \RedisException || $cause instanceof \Predis\CommunicationException
-            || $cause instanceof \ErrorException;
+            || $cause instanceof StreamInitException || $cause instanceof \ErrorException;
         $message = $error->getMessage();
         return match (true) {
             !$isFromClient && $message !== Connection::INCOMPLETE => self::Permanent,
