@@ -27,6 +27,14 @@ class DevisePassiveTest < Minitest::Test
     end
   end
 
+  def test_what_devise_writes_in_a_passive_request_causes_no_warning
+    browsers = [@laptop, device.log_in(@user).restart, remembered_elsewhere.log_in(@admin, remember: false)]
+    @laptop.request.env["cloakroom.request_state"].instance_variable_get(:@config).stub(:warn_once, ->(*) { flunk }) do
+      browsers.each { |browser| assert later(10) { poll(browser) } }
+      assert_nil(device.run { |cloakroom| cloakroom.passive! || authenticate_user! })
+    end
+  end
+
   def test_cookie_that_a_passive_request_issues_is_linked
     phone = device.log_in(@user, remember: false)
     phone.run { |cloakroom| cloakroom.passive! || Devise::Hooks::Proxy.new(warden).remember_me(current_user) }

@@ -55,9 +55,8 @@ module Cloakroom
 
       # Warns if the application has changed the +data+ that a passive request saves, except in a login or logout.
       def warn_of_changes(data)
-        return if login_or_logout?(data)
-
-        warn_of_keys(changed_keys(data) - RequestApi::HOUSEKEEPING)
+        keys = changed_keys(data) - RequestApi::HOUSEKEEPING
+        warn_of_keys(keys) unless login_or_logout?(data) || keys.any? { |key| @state.users.key?(key) }
       end
 
       def warn_of_keys(keys)
