@@ -60,7 +60,7 @@ class ErrorsTest(unittest.IsolatedAsyncioTestCase):
         replies = (b"-unsupported command 'SESSION.GET'\r\n", b"-ERR unsupported command\r\n",
                    b"-ERR unknown command 'session.get'\r\n", b"-ERR unknown command\r\n")
         self.enterContext(mock.patch("cloakroom._attempts._PERIOD_S", 0))
-        for kind in (each for each in clients.KINDS if each.protocol == 2 and not each.decode):
+        for kind in (each for each in clients.KINDS if not each.hiredis and not each.decode):
             client = kind.connect(tap.port)
             room = (AsyncCloakroom if kind.asynchronous else Cloakroom)(client, "shop")
             for hook in (close, *(lambda _, reply=reply: reply for reply in replies)):
