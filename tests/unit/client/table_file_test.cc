@@ -285,6 +285,15 @@ TEST(TableFileTest, ImportFindsIdAndEmailInExportsOfOtherServices) {
   EXPECT_THAT(RowsOf(R"([{"id":1},)"), StartsWith("line 1: the JSON is not closed"));
 }
 
+// Any other column would give the users ids that their sessions do not have.
+TEST(TableFileTest, ImportNamesTheFlagThatRemovedDjangosIds) {
+  EXPECT_THAT(RowsOf(R"([{"model":"auth.user","fields":{"username":"ana"}}])"),
+              HasSubstr("without --natural-primary"));
+  EXPECT_THAT(
+      PairsOf(R"([{"model":"a.friend","pk":9,"fields":{"user":["ana"],"friend":["bob"]}}])"),
+      HasSubstr("without --natural-foreign"));
+}
+
 TEST(TableFileTest, ImportRemovesFormulaEscapesOnlyFromCloakroomExports) {
   EXPECT_EQ(RowsOf("\xEF\xBB\xBFid,Tel\n1,'+1\n"), "<1 tel='+1>");
   EXPECT_EQ(RowsOf("id;Tel;#cloakroom\r\n1;'+1;\r\n"), "<1 Tel=+1>");

@@ -165,6 +165,10 @@ Result<Columns> ReadColumns(std::vector<std::string> names, const FileOptions& o
         columns.id = i;
       else
         columns.fields.push_back(i);
+    if (columns.id == Columns::kNone && writer == Writer::kDjango)
+      return Fail(Code::kNotFound,
+                  "there is no `pk`, by which sessions name their user; run dumpdata again without "
+                  "--natural-primary");
     if (columns.id == Columns::kNone)
       return Fail(Code::kNotFound, "there must be a column `id`; name it with --map COLUMN=id");
   }

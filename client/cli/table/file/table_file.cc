@@ -270,8 +270,12 @@ Result<std::string_view> TableFile::ReadId(const Record& record, size_t column) 
   if (id.empty()) return Fault(column, "there is no id");
   if (layout_.is_json && !is_exact && (id.starts_with('{') || id.starts_with('[')) &&
       !options_.any_ids)
-    return Fault(column,
-                 "an object or array is not an id; --map takes paths such as user.id or user.0");
+    return Fault(
+        column,
+        json_writer_ == Writer::kDjango && id.starts_with('[')
+            ? "a list is not an id; if it is a natural key, run dumpdata again without "
+              "--natural-foreign"
+            : "an object or array is not an id; --map takes paths such as user.id or user.0");
   if (is_exact || options_.any_ids) return id;
   if (const std::string_view doubt = WhyIdLooksDamaged(id, numbers_ >= words_); !doubt.empty())
     return Fault(column,
