@@ -142,6 +142,21 @@ class Proxy(TlsCase, ClusterCase):
             wait_for(lambda: old.call("ROLE")[0] != b"master" and are_whole(nodes))
 
     @slow
+    def test_haproxy_moves_the_clients_of_a_former_primary_that_freezes(self) -> None:
+        nodes = self.set_up()
+        self.await_targets(old := primary_of(nodes))
+        client = self.enterContext(contextlib.closing(self.connect()))
+        client.call("PING")
+        new = next(node for node in nodes if node is not old)
+        old.manage("failover", f"{new.host}:{new.port}")
+        self.await_targets(new)
+        self.assertEqual(client.call("CLUSTER", "MYID"), old.call("CLUSTER", "MYID"))
+        began = time.monotonic()
+        with frozen(old):
+            self.assertRaises((EOFError, ConnectionError), client.read_raw)
+            self.assertLess(time.monotonic() - began, 4)
+
+    @slow
     def test_haproxy_keeps_the_connections_of_a_primary_that_runs_a_slow_command(self) -> None:
         self.needs_failover = True
         primary = primary_of(self.set_up())
