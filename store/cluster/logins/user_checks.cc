@@ -257,8 +257,11 @@ void UserChecks::Call(Job& job, ShardId shard, UserMessage message, OnAnswer on_
     request.round = number;
     return Encode(request);
   };
-  const auto on_reply = [this, &job, on_answer](std::string_view reply) {
-    return (this->*on_answer)(job, *DecodeUserAnswer(reply));
+  const auto on_reply = [this, &job, shard, on_answer](std::string_view reply) {
+    const UserAnswer answer = *DecodeUserAnswer(reply);
+    // The slot may have moved. CancelRound must still find the call to the shard that has answered.
+    if (shard != kNoShard && answer.from != shard) return CallStatus::kRetrySoon;
+    return (this->*on_answer)(job, answer);
   };
   const auto on_timeout = [this, &job, slot](bool /*was_sent*/) {
     const TopologyShard* const owner = rpc_.peers.topology().OwnerOf(slot);
@@ -322,8 +325,8 @@ void UserChecks::Count(Job& job, TimeMs delay_ms) {
 
 CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
   // If two shards disagreed on the owner of a slot, its sessions would count twice, or not at all.
-  if (answer.owners != owners_ || job.waiting.erase(answer.from) == 0)
-    return CallStatus::kRetrySoon;
+  if (answer.owners != owners_) return CallStatus::kRetrySoon;
+  job.waiting.erase(answer.from);
   job.count += answer.count;
   // Clamp the other shard's timestamp to the interval between the request and its answer.
   const TimeMs answered = std::max(std::min(answer.wall, rpc_.ReadAt()), job.asked_wall);
@@ -376,7 +379,7 @@ void UserChecks::Evict(Job& job) {
 }
 
 CallStatus UserChecks::OnEvicted(Job& job, const UserAnswer& answer) {
-  if (job.waiting.erase(answer.from) == 0) return CallStatus::kRetrySoon;
+  job.waiting.erase(answer.from);
   for (const Counted& each : job.counted) {
     if (each.shard != answer.from ||
         std::ranges::count(answer.sessions, each.handle, &UserAnswer::Session::handle) > 0)
