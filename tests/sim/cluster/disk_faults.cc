@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "redis_compat/http/readiness.h"
+#include "store/cluster/failover/shard_plan.h"
 #include "tests/sim/cluster/clients.h"
 
 namespace cloakroom {
@@ -187,13 +188,14 @@ void KeepReading(World& world, const std::string& token, const bool& goes_on) {
   }
 }
 
-/// Writes until no node that could become the primary has room in its log.
-void UseUpLogs(World& world) {
+/// Writes until no node that could become the primary of `shard` has room in its log.
+void UseUpLogs(World& world, ShardId shard) {
+  std::string key = "large";
+  while (world.topology().OwnerOf(SlotOf(key))->id != shard) key += '+';
   RespClient client(world);
   const size_t bytes = 20'000 + world.random().Below(200'000);
   for (int refusals = 0; refusals < 10 && world.is_open();) {
-    const bool is_refused =
-        client.Ask({"SET", "{disk}large", std::string(bytes, 'x')}).Says("MISCONF");
+    const bool is_refused = client.Ask({"SET", key, std::string(bytes, 'x')}).Says("MISCONF");
     refusals = is_refused ? refusals + 1 : 0;
     if (is_refused) world.Sleep(200);
   }
@@ -232,7 +234,8 @@ void FillAllDisks(World& world, Host& primary) {
     primary.starts_ms = Host::kNever;
     world.Sleep(4000);
   }
-  if (world.has_log) UseUpLogs(world);
+  for (const TopologyShard& shard : std::vector(world.topology().shards))
+    if (world.has_log && HasSlots(world.topology(), shard.id)) UseUpLogs(world, shard.id);
   if (primary.disk.reserves) CheckLogoutsWork(world, tokens);
   CheckRolesStay(world, 12'000);
   if (std::ranges::none_of(world.Members(), [](Host* host) {

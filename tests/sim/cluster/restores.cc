@@ -16,6 +16,9 @@
 namespace cloakroom {
 namespace {
 
+// A month in seconds, which exceeds any difference between the simulated wall clocks.
+constexpr const char* kMonth = "2592000";
+
 /// A client that repeats one kind of cross-shard write in the cluster that is being backed up.
 struct Chain {
   enum Kind : uint8_t { kRename, kRotation, kLogin, kEmail, kFriend, kKinds };
@@ -33,7 +36,7 @@ struct Chain {
   void Start(RespClient& client) {
     client.Insist({"SET", Name(0), "value"});
     client.Insist({"SESSION.PUT", "web", Name(0), user()});
-    secret = client.Insist({"SESSION.REMEMBER", Name(0), "86400"})["secret"].text;
+    secret = client.Insist({"SESSION.REMEMBER", Name(0), kMonth})["secret"].text;
     client.Insist({"USER.CREATE", "web", user(), "FIELDS", "1", "email", Name(0)});
   }
 
@@ -134,8 +137,6 @@ class RestoreSimulator {
   }
 
  private:
-  // A month in seconds, which exceeds any difference between the simulated wall clocks.
-  static constexpr const char* kMonth = "2592000";
   static constexpr int64_t kListSize = 150;
 
   static void StartEmpty(World& world, RespClient& client, size_t shards_min) {

@@ -205,6 +205,7 @@ void World::Watch(const Topology& newest) {
       ++primary_changes_;
     text += fmt::format(", shard {} epoch {}", shard.id, EpochNumber(shard.epoch));
     for (const ShardReplica& copy : shard.replicas) {
+      has_dropped_sessions |= outages != Outages::kNone && copy.LacksLogouts(shard.epoch - 1);
       const Host* const host = HostOf(copy.node);
       text += fmt::format(" {}{}", host == nullptr ? "lost" : std::to_string(host->number),
                           copy.node == shard.primary ? "*" : (copy.in_sync ? "" : "-"));

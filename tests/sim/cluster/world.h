@@ -121,6 +121,9 @@ class World : public SimRun {
   [[nodiscard]] bool is_open() const { return good() && !closes; }
   bool closes = false;
   Memory memory = Memory::kAmple;
+  /// Whether an outage has left a replica that was out of sync with the newest records. That
+  /// replica takes over without its sessions.
+  bool has_dropped_sessions = false;
   /// When the last node that has forgotten something was back with the other copies, at the latest.
   int64_t forgot_ms = -10'000;
 

@@ -238,7 +238,11 @@ bool CheckResting(World& world, const RespClient& client, const Words& words,
   size_t found =
       static_cast<size_t>(std::ranges::count(reply.elements, false, &RespValue::is_null));
   if (words[0] == "DBSIZE") found = static_cast<size_t>(reply.number());
-  if (words[0] == "SESSION.STATS") found = static_cast<size_t>(reply.elements.at(1).number());
+  if (words[0] == "SESSION.STATS") {
+    found = static_cast<size_t>(reply.elements.at(1).number());
+    const bool is_excused = world.has_dropped_sessions && found < kResting;
+    if (world.Passes("resting sessions stay", found == kResting, is_excused)) return true;
+  }
   Expect(world, client, words[0], found, kResting);
   return true;
 }
