@@ -15,6 +15,7 @@
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/topology/node_message.h"
+#include "store/cluster/topology/topology_document.h"
 #include "store/replication/diverged_states.h"
 
 namespace cloakroom {
@@ -423,7 +424,11 @@ void ClusterNode::WatchSupersession() {
 bool ClusterNode::BeginIteration() {
   WatchSupersession();
   if (scripts_.TakeFlush()) events_.scripts_flushed();
-  if (std::exchange(topology_is_new_, false)) events_.topology_changed();
+  if (std::exchange(topology_is_new_, false)) {
+    // A node that has just got in sync starts its last check for readiness at once.
+    health_due_us_ = topology_changed_us_ = env_.clock.MonotonicUs();
+    events_.topology_changed();
+  }
   for (const ShardId shard : std::exchange(with_new_primary_, {})) {
     if (is_here_ && shard == member_->shard()) continue;
     if (moves_ != nullptr) moves_->OnOtherPrimaryChanged();
@@ -463,9 +468,31 @@ bool ClusterNode::BeginIteration() {
 
 bool ClusterNode::DelaysScripts() const {
   constexpr TimeMs kReplicasConnectMs = 500;
-  if (!is_here_ || InjectBug(Bug::kScriptsDelayHandOver)) return false;
-  return rpc_->wind_down.is_on() || (shard_->steady() - became_primary_ms_ < kReplicasConnectMs &&
-                                     !shard_->HasReached(AckLevel::kReplicas, first_record_));
+  if (InjectBug(Bug::kScriptsDelayHandOver)) return false;
+  // The request to take over stays in the topology if the cluster fails meanwhile.
+  if (!is_here_)
+    return IsSuccessor() && !InjectBug(Bug::kSuccessorRunsScripts) &&
+           env_.clock.MonotonicUs() - topology_changed_us_ < ClusterMember::kCatchUpMs * 1000;
+  return rpc_->wind_down.is_on() ||
+         (shard_->steady() - became_primary_ms_ < kReplicasConnectMs &&
+          (!shard_->HasReached(AckLevel::kReplicas, first_record_) || HasLaggingReplica()));
+}
+
+bool ClusterNode::HasOutdatedTopology() const {
+  return EncodesLaterTopology(shard_->keys().origin(), *topology());
+}
+
+bool ClusterNode::IsSuccessor() const {
+  const TopologyShard* const shard = topology() ? topology()->ShardWith(self()) : nullptr;
+  return shard != nullptr && shard->wanted == self();
+}
+
+bool ClusterNode::HasLaggingReplica() const {
+  const TopologyShard* const shard = topology() ? topology()->ShardWith(self()) : nullptr;
+  return shard != nullptr && std::ranges::any_of(shard->replicas, [this](const ShardReplica& each) {
+           return !each.in_sync && !topology()->Find(each.node)->delayed &&
+                  IsAlive(member_->AbsentMs(each.node));
+         });
 }
 
 bool ClusterNode::EndIteration(int64_t slice_us, size_t served) {

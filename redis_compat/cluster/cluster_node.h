@@ -192,6 +192,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] bool has_fresh_copy() const override { return has_fresh_copy_; }
   [[nodiscard]] ClusterId successor() const override { return supersession_->successor(); }
   [[nodiscard]] bool is_caught_up() const override { return is_caught_up_; }
+  [[nodiscard]] bool HasOutdatedTopology() const override;
   [[nodiscard]] bool HoldsReadLease() const override { return read_lease_ && read_lease_->Holds(); }
   [[nodiscard]] const SlotSet* held_slots() const override {
     return has_many_ ? &moves_->held() : nullptr;
@@ -210,6 +211,10 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] RemoteSubscribers* subscribers() override { return subscribers_.get(); }
   [[nodiscard]] Moves moves() const override;
   [[nodiscard]] bool DelaysScripts() const override;
+  /// Whether the topology asks this replica to take over.
+  [[nodiscard]] bool IsSuccessor() const;
+  /// Whether a live node of this node's shard should be in sync, but is not.
+  [[nodiscard]] bool HasLaggingReplica() const;
   [[nodiscard]] CrossShardLogins* logins() override {
     return had_many_ ? &logins_->cross_shard() : nullptr;
   }
@@ -317,6 +322,7 @@ class ClusterNode final : public ClusterControl {
   std::vector<ShardId> with_new_primary_;  // shards with a pending other_primary_changed event
   uint64_t first_record_ = 0;              // the newest record when this node became the primary
   TimeMs became_primary_ms_ = 0;           // steady time
+  int64_t topology_changed_us_ = 0;        // when `topology_changed` was last raised
   bool is_here_ = false;                   // the role last reported by `primary_changed`
   bool holds_replies_ = false;             // `may_answer` last returned false
   bool has_shard_ = false;                 // according to the newest topology

@@ -547,7 +547,11 @@ Result<JobId> NodeRequests::Failover(NodeId node) {
   const std::vector<NodeId> successors =
       node == kNoNode ? SuccessorsOf(*topology(), *shard) : std::vector{node};
   const auto takes_over = [&](const ShardReplica& copy) {
-    return copy.in_sync && copy.node != shard->primary && HasNode(successors, copy.node);
+    // A named replica may be out of sync only because it is running a script.
+    const bool may_catch_up =
+        copy.node == node && !topology()->Find(node)->delayed && IsAlive(member_.AbsentMs(node));
+    return (copy.in_sync || may_catch_up) && copy.node != shard->primary &&
+           HasNode(successors, copy.node);
   };
   const auto next_primary =
       std::find_if(shard->replicas.begin(), shard->replicas.end(), takes_over);
@@ -555,7 +559,7 @@ Result<JobId> NodeRequests::Failover(NodeId node) {
     return Fail(Code::kUnavailable, "{}",
                 node == kNoNode          ? "there is no in-sync replica: see CLUSTER STATUS"
                 : node == shard->primary ? "this node is the primary already"
-                                         : "this replica is not in sync yet: try again later");
+                                         : "this replica is unreachable or delayed");
   const NodeId wanted = next_primary->node;
   // Whether the topology has recorded the request for the next primary.
   const auto asked = std::make_shared<bool>(false);

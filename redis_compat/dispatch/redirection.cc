@@ -15,7 +15,8 @@ namespace cloakroom {
 bool AllowsStaleRead(const CommandSpec& spec, Args args, const Registry& registry,
                      ClusterControl& cluster) {
   return (spec.flags & kReadonly) != 0 && !UsesSessions(spec) && !MayBlock(spec, args) &&
-         cluster.is_caught_up() && !ScriptMayUseSessions(spec, args, registry, cluster.scripts());
+         cluster.is_caught_up() && !cluster.HasOutdatedTopology() &&
+         !ScriptMayUseSessions(spec, args, registry, cluster.scripts());
 }
 
 /// Returns the argument index of the first key to prefetch, or 0 if there is none.

@@ -121,8 +121,11 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, boo
   const bool of_data = (command.spec->flags & (kWrite | kReadonly)) != 0;
   if (of_data) gathering->args.assign(args.all().begin(), args.all().end());
   gathering->began_us = clock_.MonotonicUs();
-  gathering->until_us =
-      gathering->began_us + (kPrimaryWaitMs - route.order().WaitedBehindMs()) * 1000;
+  TimeMs waited_ms = 0;
+  for (const ShardId shard : router_.shards())
+    if (router_.HasSlots(shard))
+      waited_ms = std::max(waited_ms, route.order().WaitedBehindMs(shard));
+  gathering->until_us = gathering->began_us + (kPrimaryWaitMs - waited_ms) * 1000;
   route.order().Gather(std::move(gathering));
   Gathering& all = *route.order().gathering();
   all.allows_partial = routing.AllowsPartial(args);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/shard_silence.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
@@ -73,6 +74,12 @@ bool Primaries::IsBusy(ShardId shard) const {
   const Topology* const topology = control_.cluster->topology();
   const TopologyShard* const found = topology == nullptr ? nullptr : topology->FindShard(shard);
   return found != nullptr && control_.cluster->IsBusy(found->primary);
+}
+
+TimeMs Primaries::SilenceMs(ShardId shard) const {
+  const Topology* const topology = control_.cluster->topology();
+  return topology == nullptr ? 0
+                             : cloakroom::SilenceMs(*control_.cluster, topology->FindShard(shard));
 }
 
 bool Primaries::WasStalledBy(std::string_view request) const {

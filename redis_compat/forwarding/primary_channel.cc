@@ -118,7 +118,7 @@ void PrimaryChannel::Add(ForwardedRequests::Request request) {
   // A part has no ticket, and its Gathering outlives it. EndRequest checks the same.
   DCHECK(request.part == 0 || (request.ticket == 0 && order_.gathering() != nullptr));
   has_written_ = has_written_ || !request.repeatable;
-  if (const TimeMs waited_ms = order_.WaitedBehindMs(); waited_ms > 0 && !waits_since_us_)
+  if (const TimeMs waited_ms = order_.WaitedBehindMs(shard_); waited_ms > 0 && !waits_since_us_)
     waits_since_us_ = context_.clock.MonotonicUs() - waited_ms * 1000;
   if (request.ticket == 0 && request.part == 0) request.ticket = order_.TakeTicket(requests_);
   requests_.Add(std::move(request));

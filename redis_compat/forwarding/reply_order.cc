@@ -63,14 +63,18 @@ void ReplyOrder::RecordRefusal() {
   if (!connection_.reading()) backlog_until_ms_ = refused_ms_ + kReadAgainMs;
 }
 
-TimeMs ReplyOrder::WaitedBehindMs() const {
+TimeMs ReplyOrder::WaitedBehindMs(ShardId shard) const {
+  constexpr TimeMs kPromptMs = 1000;
+  if (InjectBug(Bug::kPipelineWaitsSerially)) return 0;
   const TimeMs now = context_.shard.steady();
-  if (refused_ms_ == 0 || now - refused_ms_ >= kPrimaryWaitMs) [[likely]]
-    return 0;
   const TimeMs received_ms = connection_.client.received_ms;
-  if (received_ms < backlog_until_ms_) return kPrimaryWaitMs;
-  return received_ms <= refused_ms_ && !InjectBug(Bug::kPipelineWaitsSerially) ? now - received_ms
-                                                                               : 0;
+  if (refused_ms_ != 0 && now - refused_ms_ < kPrimaryWaitMs) [[unlikely]] {
+    if (received_ms < backlog_until_ms_) return kPrimaryWaitMs;
+    if (received_ms <= refused_ms_) return now - received_ms;
+  }
+  if (received_ms > now - kPromptMs) [[likely]]
+    return 0;
+  return std::min(now - received_ms, context_.primaries.SilenceMs(shard));
 }
 
 bool ReplyOrder::HoldsPushes(bool has_partial_reply) {

@@ -50,8 +50,9 @@ class ReplyOrder {
 
   /// Records that a request has waited in vain.
   void RecordRefusal();
-  /// How much of its wait the client's next request has spent behind a refused one.
-  [[nodiscard]] TimeMs WaitedBehindMs() const;
+  /// How much of its wait for `shard` the client's next request has spent in the queue: behind a
+  /// refused request, or while that shard was silent.
+  [[nodiscard]] TimeMs WaitedBehindMs(ShardId shard) const;
 
   // Invalidations.
 

@@ -22,7 +22,10 @@ void ReplicaScriptLimit::Enforce(bool must_stop) {
   if (!scripts.slow() && parts_.env.clock.MonotonicUs() - scripts.began_us() < kPatienceUs) return;
   if (!std::exchange(has_closed_listeners_, true) && !InjectBug(Bug::kScriptStarvesListeners))
     CloseListeners();
-  const bool is_needed = RoutesAreOutdated() && !InjectBug(Bug::kScriptBlocksFailover);
+  const bool is_awaited =
+      scripts.slow() && parts_.cluster != nullptr && parts_.cluster->IsSuccessor();
+  const bool is_needed =
+      (is_awaited || RoutesAreOutdated()) && !InjectBug(Bug::kScriptBlocksFailover);
   if (!(is_needed || must_stop) || !scripts.Kill()) return;
   Log(LogLevel::kWarning, "A slow script was killed, and its connection closed, because {}",
       is_needed ? "the cluster has changed" : "the server is shutting down");

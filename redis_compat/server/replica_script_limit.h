@@ -11,7 +11,8 @@ class ReplicaScriptLimit {
   explicit ReplicaScriptLimit(ServerParts& parts) : parts_(parts) {}
 
   /// Call in each iteration during a replica's script. Once the script is slow, closes the
-  /// connections that expect messages, and kills the script if the cluster has changed.
+  /// connections that expect messages, and kills the script if the cluster has changed or
+  /// waits for this replica to take over.
   ///   must_stop  the server is waiting to shut down, which also kills a slow script
   void Enforce(bool must_stop);
   /// Call in each iteration without a script.

@@ -126,7 +126,8 @@ bool ServerImpl::RunIteration() {
   script_limit_.Reset();
   const bool awaits_lease = parts_.cluster != nullptr && !parts_.cluster->BeginIteration();
   const bool pauses = !parts_.saves.backups()->BeginIteration() || awaits_lease;
-  const bool catches_up = catch_up_.PausesCommands();
+  const bool catches_up =
+      catch_up_.PausesCommands([this] { return parts_.cluster->HasLaggingReplica(); });
   parts_.iteration.SetPauses(pauses || catches_up);
   if (parts_.forwarding != nullptr) parts_.forwarding->BeginIteration();
   // During a handover, the old primary keeps sending replies briefly after it stops executing

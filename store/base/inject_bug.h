@@ -95,8 +95,10 @@ enum class Bug : uint8_t {
   kLosesLoginAtHandOver,   // a login in progress is lost in a handover
   kWaitsWhenCutOff,        // a node that is cut off never fails the requests that it has forwarded
   kPipelineWaitsSerially,  // each transaction of a pipeline waits anew for a primary
+  kCallsWaitSerially,      // each login or rename of a pipeline waits anew for a dead shard
   kRepeatsAbandonedCommand,  // a revocation in all shards goes on although its client has left
   kScriptsDelayHandOver,     // scripts start while a primary hands over or takes over
+  kSuccessorRunsScripts,     // a replica starts scripts although it is asked to take over
   // Rows that concern several shards.
   kCountsForeignRows,   // a shard counts the rows of slots that it does not own
   kSendsBeforeSafe,     // a request is sent while a failover could lose earlier records

@@ -107,7 +107,8 @@ class ClusterControl {
   /// For a primary: see Lease::KnowsNewestTopology. Wait for await::Event::kNodeAnswered.
   [[nodiscard]] virtual bool knows_newest_topology() const { return true; }
   /// Whether scripts must wait, because a slow one would stall a failover. That is so while this
-  /// primary hands over, and until its replicas follow it after it has taken over.
+  /// primary hands over, while this replica is asked to take over, and until its replicas follow it
+  /// after it has taken over.
   [[nodiscard]] virtual bool DelaysScripts() const { return false; }
   /// See SlotMoves::takes_over.
   [[nodiscard]] virtual bool takes_over_slots() const { return false; }
@@ -119,6 +120,8 @@ class ClusterControl {
   [[nodiscard]] virtual ClusterId successor() const { return kNoCluster; }
   /// Whether clients may read keys here: see ClusterReplica::IsCaughtUp.
   [[nodiscard]] virtual bool is_caught_up() const { return has_fresh_copy(); }
+  /// Whether this replica's data is ahead of its topology, so that slots may have left unnoticed.
+  [[nodiscard]] virtual bool HasOutdatedTopology() const { return false; }
   /// See ReadLease::Holds.
   [[nodiscard]] virtual bool HoldsReadLease() const { return false; }
   /// The slots that are blocked while they are handed over to another shard. nullptr: none.

@@ -4,10 +4,13 @@
 
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/cluster/cluster_settings.h"
+#include "redis_compat/command/cluster/shard_silence.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/dispatch/late_revocation.h"
 #include "redis_compat/dispatch/services.h"
+#include "store/base/inject_bug.h"
+#include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/user_checks.h"
 #include "store/operations/sessions/session_rules.h"
@@ -39,6 +42,17 @@ Result<bool> MayWaitUpTo(CommandContext& ctx, TimeMs limit_ms) {
   return ctx.shard.steady() < ctx.client.wait.until_ms;
 }
 
+/// For how long the shard of `slot` has been silent. Without a slot: the longest of any shard.
+TimeMs SilenceOfOwnerMs(const CommandContext& ctx, std::optional<uint32_t> slot) {
+  const ClusterControl& cluster = *ctx.server.cluster;
+  const Topology& topology = *cluster.topology();
+  if (slot) return SilenceMs(cluster, topology.OwnerOf(*slot));
+  TimeMs longest_ms = 0;
+  for (const TopologyShard& shard : topology.shards)
+    if (HasSlots(topology, shard.id)) longest_ms = std::max(longest_ms, SilenceMs(cluster, &shard));
+  return longest_ms;
+}
+
 }  // namespace
 
 Result<void> AwaitOtherShard(CommandContext& ctx, TimeMs limit_ms) {
@@ -61,7 +75,10 @@ Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::stri
   if (logins == nullptr) return true;
   const bool is_outgoing = logins->IsOutgoing(ns, user, ctx.client.id);
   TRY(const bool may_wait, is_outgoing ? MayWaitUpTo(ctx, kOtherShardMs) : false);
-  if (may_wait) {
+  const auto is_dead = [&ctx](uint32_t slot) {
+    return SilenceOfOwnerMs(ctx, slot) >= kOtherShardMs;
+  };
+  if (may_wait && !logins->IsStranded(ns, user, is_dead)) {
     // Delay new session moves for longer on each retry, until the moves in progress have time to
     // finish.
     TimeMs waited_ms = ctx.shard.steady() - ctx.client.wait.Progress<Wait::Call>().since_ms;
@@ -96,8 +113,15 @@ bool AsksToConfirm(CommandContext& ctx, std::string_view ns, std::string_view us
 }
 
 Result<void> CheckNotOverdue(const CommandContext& ctx, std::optional<uint32_t> slot) {
-  if (ctx.client.wait.is_new() &&
-      ctx.services.rpc().calls.HasTimedOut(slot, ctx.client.received_ms))
+  if (!ctx.client.wait.is_new() || InjectBug(Bug::kCallsWaitSerially)) return {};
+  const TimeMs now = ctx.shard.steady();
+  const TimeMs silence_ms = SilenceOfOwnerMs(ctx, slot);
+  const bool has_waited =
+      silence_ms >= kOtherShardMs && ctx.client.received_ms <= now - kOtherShardMs;
+  // A forwarded command may have been queued at the other node, before it was received here.
+  const TimeMs since_ms =
+      std::min(ctx.client.received_ms, now - std::min(silence_ms, kOtherShardMs));
+  if (has_waited || ctx.services.rpc().calls.HasTimedOut(slot, since_ms))
     return OtherShardUnreachable();
   return {};
 }

@@ -24,7 +24,8 @@ namespace cloakroom {
 
 /// Waits until no session of `user` is moving out of this shard. An empty name matches all. If
 /// `user` is given, it also calls AwaitCurrentTopology.
-///   returns  false after a timeout, in which case another shard may have a copy
+///   returns  false after a timeout, or at once if a move has already timed out towards a dead
+///            shard. Another shard may then have a copy
 [[nodiscard]] Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns,
                                            std::string_view user);
 /// Waits until no session of `tokens` is moving out of this shard. Returns false after a timeout.
@@ -83,8 +84,8 @@ namespace cloakroom {
 /// batch is committed in both cases.
 Result<void> ReplyEnded(size_t count, bool is_complete, Reply& reply);
 
-/// Refuses a command that was queued while another one waited in vain for the shard of `slot`, so
-/// that a pipeline waits only once. Without a slot, the command needs all shards.
+/// Refuses a command that may have been queued while another one waited in vain for the shard of
+/// `slot`, so that a pipeline waits only once. Without a slot, the command needs all shards.
 [[nodiscard]] Result<void> CheckNotOverdue(const CommandContext& ctx, std::optional<uint32_t> slot);
 
 }  // namespace cloakroom

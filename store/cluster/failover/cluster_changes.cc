@@ -129,14 +129,18 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
   const std::optional<bool> may_leave =
       is_asked ? events_.is_reached(shard->wanted)
                : (hands_over_ || HasNode(released, node())) && !FitSuccessors(next, *shard).empty();
-  if (is_asked && may_leave == false) {
+  const int64_t now_us = env_.clock.BootUs();
+  if (catch_up_.successor != shard->wanted) catch_up_ = {shard->wanted, now_us + kCatchUpMs * 1000};
+  const bool lags = is_asked && !replicas_->Has(shard->wanted, catch_up_.lacked.value_or(0));
+  const bool is_in_vain =
+      lags && (now_us >= catch_up_.until_us || !events_.may_take_over(shard->wanted));
+  if (is_asked && (may_leave == false || is_in_vain)) {
     shard->wanted = kNoNode;
     return true;
   }
-  const int64_t now_us = env_.clock.BootUs();
   // Winding down begins during a script, so that no other script follows it.
   const bool has_wound_down =
-      may_leave == true && now_us >= handover_until_us_ && events_.wind_down();
+      may_leave == true && !lags && now_us >= handover_until_us_ && events_.wind_down();
   if (is_busy) return false;
   if (has_wound_down) {
     Log(LogLevel::kNotice, "Commands are paused until a replica has caught up and can take over");
@@ -163,16 +167,16 @@ std::vector<NodeId> ClusterMember::FitSuccessors(const Topology& next, TopologyS
   return successors;
 }
 
-/// Starts the next epoch once a replica has all records. After a timeout, this node stays the
-/// primary.
+/// Starts the next epoch once a replica has all records. After a timeout, this node serves again,
+/// and gives a live successor one more attempt.
 bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   const bool is_asked = shard.wanted != kNoNode && shard.wanted != node();
   DCHECK(handover_ == Handover::kWaits && shard.epoch == led_epoch_ && !host_->IsBusy());
   const bool has_readers = !InjectBug(Bug::kHandsOverWithoutRecall) && !RecallReads();
-  bool has_live_successor = false;
+  NodeId live_successor = kNoNode;
   for (const NodeId successor : is_asked ? std::vector{shard.wanted} : FitSuccessors(next, shard)) {
     if (!events_.may_take_over(successor)) continue;
-    has_live_successor = has_live_successor || IsAlive(AbsentMs(successor));
+    if (live_successor == kNoNode && IsAlive(AbsentMs(successor))) live_successor = successor;
     if (has_readers || !host_->HasAnswered() ||
         !replicas_->Has(successor, host_->newest().sequence))
       continue;
@@ -186,9 +190,8 @@ bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
     return true;
   }
   const int64_t now_us = env_.clock.BootUs();
-  const TimeMs limit_ms = !is_asked && events_.disk_hung_ms(node()) > 0 && has_live_successor
-                              ? kHungHandOverMs
-                              : kHandOverMs;
+  const bool is_hung = !is_asked && events_.disk_hung_ms(node()) > 0;
+  const TimeMs limit_ms = is_hung && live_successor != kNoNode ? kHungHandOverMs : kHandOverMs;
   // Disks often fill up together. Reads then need not wait for a successor that cannot come.
   const bool has_fit_disk = std::ranges::any_of(shard.replicas, [this](const ShardReplica& each) {
     return each.node != node() && events_.may_take_over(each.node);
@@ -197,9 +200,16 @@ bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   Log(LogLevel::kWarning, "No replica {}, so this node remains the primary",
       has_fit_disk ? fmt::format("caught up within {} ms", limit_ms) : "has a better disk");
   handover_ = Handover::kNo;
-  handover_until_us_ = now_us + kHandOverAgainMs * 1000;
   hands_over_ = false;
   host_->Wake();
+  // The successor may be running a script. Once the topology names it, it starts no further one.
+  const uint64_t newest = host_->newest().sequence;
+  if (live_successor != kNoNode && !is_hung && !catch_up_.lacked &&
+      !replicas_->Has(live_successor, newest)) {
+    catch_up_ = {live_successor, now_us + kCatchUpMs * 1000, newest};
+    return std::exchange(shard.wanted, live_successor) != live_successor;
+  }
+  handover_until_us_ = now_us + kHandOverAgainMs * 1000;
   return std::exchange(shard.wanted, kNoNode) != kNoNode;
 }
 

@@ -468,8 +468,15 @@ bool CrossShardLogins::IsOutgoing(std::string_view ns, std::string_view user, ui
   if (cursor_ && !user.empty())
     for (const SessionKey& key : rpc_.sessions().departing())
       if (rpc_.sessions().Find(key, shard_.now()).view.user == user) IsParked(key);
-  return AwaitOldestParked(client, [&](const Job& job) {
-    return (ns.empty() || job.request.ns == ns) && (user.empty() || job.user() == user);
+  return AwaitOldestParked(client, [&](const Job& job) { return job.IsOf(ns, user); });
+}
+
+bool CrossShardLogins::IsStranded(std::string_view ns, std::string_view user,
+                                  FunctionRef<bool(uint32_t)> is_dead) const {
+  return std::ranges::any_of(jobs_, [&](const auto& each) {
+    const Job& job = each.second;
+    return job.is_parked() && job.IsOf(ns, user) && job.until_us <= rpc_.NowUs() &&
+           is_dead(job.outgoing.next.slot());
   });
 }
 

@@ -107,6 +107,9 @@ class CrossShardLogins {
   /// Whether a session of `user`, or one logging in as `user`, is parked here. Another shard may
   /// have it too, so counting or ending sessions must wait. The oldest such job wakes `client`.
   [[nodiscard]] bool IsOutgoing(std::string_view ns, std::string_view user, uint64_t client = 0);
+  /// Whether such a session is parked past its deadline, on its way to a slot that `is_dead`.
+  [[nodiscard]] bool IsStranded(std::string_view ns, std::string_view user,
+                                FunctionRef<bool(uint32_t slot)> is_dead) const;
   /// Whether the session at `key` is parked and its destination has confirmed its arrival.
   ///   asks     whether to query the destination again
   ///   returns  no value: the answer wakes `client`
@@ -150,6 +153,10 @@ class CrossShardLogins {
     uint64_t topology = 0;  // the topology version in the last LoginAnswer
 
     [[nodiscard]] std::string_view user() const { return owner.empty() ? request.user : owner; }
+    /// An empty name matches all.
+    [[nodiscard]] bool IsOf(std::string_view its_ns, std::string_view its_user) const {
+      return (its_ns.empty() || request.ns == its_ns) && (its_user.empty() || user() == its_user);
+    }
     [[nodiscard]] bool is_parked() const {
       return stage == Stage::kArrives || stage == Stage::kRefuses;
     }

@@ -4,12 +4,14 @@
 #include <cstdint>
 #include <optional>
 
+#include "store/base/function_ref.h"
 #include "store/cluster/rpc/remote_calls.h"
 
 namespace cloakroom {
 
 /// Pauses commands briefly after a slow script, while requests between shards are under way. These
-/// take several round trips, and would time out if each had to wait for another script.
+/// take several round trips, and would time out if each had to wait for another script. Likewise, a
+/// replica could never get back in sync between scripts.
 class ScriptCatchUp {
  public:
   explicit ScriptCatchUp(const ShardRpc& rpc) : rpc_(rpc) {}
@@ -22,13 +24,14 @@ class ScriptCatchUp {
 
   /// Called before each other iteration. The first one after a script is always paused, so that the
   /// background work runs.
-  [[nodiscard]] bool PausesCommands() {
+  [[nodiscard]] bool PausesCommands(FunctionRef<bool()> has_lagging_replica) {
     if (!began_us_) [[likely]]
       return false;
     const int64_t now_us = rpc_.NowUs();
     const bool is_first = !quiet_from_us_;
     if (is_first) quiet_from_us_ = now_us;
-    if (!rpc_.transport.idle() || !rpc_.calls.idle()) quiet_from_us_ = now_us + kRoundTripUs;
+    if (!rpc_.transport.idle() || !rpc_.calls.idle() || has_lagging_replica())
+      quiet_from_us_ = now_us + kRoundTripUs;
     const int64_t limit_us = std::min((ended_us_ - *began_us_) / kScriptTimePerPause, kPauseMaxUs);
     if (is_first || now_us < std::min(*quiet_from_us_, ended_us_ + limit_us)) return true;
     began_us_.reset();

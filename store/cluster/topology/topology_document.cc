@@ -259,6 +259,12 @@ Result<TopologyDocumentPtr> EncodeTopology(Topology topology) {
       TopologyDocument{std::move(topology), std::move(out)});
 }
 
+bool EncodesLaterTopology(std::string_view bytes, const Topology& known) {
+  ByteReader in(bytes);
+  return in.Int<uint32_t>() <= kTopologyFormat && in.Int<ClusterId>() == known.cluster &&
+         in.Varint() > known.version;
+}
+
 Result<TopologyDocumentPtr> DecodeTopology(std::string bytes) {
   ByteReader in(bytes);
   const auto format = in.Int<uint32_t>();

@@ -38,4 +38,7 @@ inline constexpr size_t kTopologyBytesMax = size_t{1} << 20;
 ///           kDamaged      the bytes are malformed, or say what cannot be
 [[nodiscard]] Result<TopologyDocumentPtr> DecodeTopology(std::string bytes);
 
+/// Whether `bytes` encode a later topology of the same cluster. Reads only their first fields.
+[[nodiscard]] bool EncodesLaterTopology(std::string_view bytes, const Topology& known);
+
 }  // namespace cloakroom

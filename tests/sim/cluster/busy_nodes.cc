@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "redis_compat/command/cluster/cluster_health.h"
+#include "redis_compat/command/cluster/cluster_names.h"
 #include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/resp/command_text.h"
 #include "tests/sim/cluster/resp_client.h"
@@ -32,6 +33,8 @@ enum class Scenario : uint8_t {
   kLongerTimeout,
   kScriptAtReplica,
   kScriptsAtHandOver,
+  kScriptsAtSuccessor,
+  kDeadShard,
   kCount,
 };
 
@@ -57,6 +60,8 @@ class BusyNodes {
     if (scenario_ == Scenario::kLongerTimeout) return WaitLonger();
     if (scenario_ == Scenario::kScriptAtReplica) return RunScriptsAtReplica();
     if (scenario_ == Scenario::kScriptsAtHandOver) return HandOverDuringScripts();
+    if (scenario_ == Scenario::kScriptsAtSuccessor) return HandOverToScripts();
+    if (scenario_ == Scenario::kDeadShard) return QueueForDeadShard();
     LosePrimary();
   }
 
@@ -257,6 +262,81 @@ class BusyNodes {
     if (!reply.ok()) world_.Problem("a planned failover during scripts gets '{}'", reply.text);
     world_.Sleep(5000);
     world_.closes = true;
+  }
+
+  void ReadInSlowScripts(const Host& host) {
+    RespClient client(world_);
+    client.patience_ms = 15'000;
+    client.GoTo(host);
+    while (world_.is_open()) {
+      const RespValue reply =
+          client
+              .AskAll({{"READONLY"},
+                       {"EVAL_RO", "for i = 1, 7000 do redis.call('TIME') end return 1", "1", "k"}})
+              .back();
+      if (!reply.ok()) world_.Problem("a script at the replica gets '{}'", reply.text);
+    }
+  }
+
+  /// The scripts make the replica fall out of sync again and again.
+  void HandOverToScripts() {
+    Host& replica = AnyReplica();
+    replica.tick_us = 100;
+    for (int i = 0; i < 2; ++i) world_.Spawn([&] { ReadInSlowScripts(replica); });
+    world_.Spawn([this] {
+      RespClient client(world_);
+      client.patience_ms = 15'000;
+      client.GoTo(*primary_);
+      for (; world_.is_open(); world_.SleepUpTo(100))
+        if (!client.Ask({"GET", "k"}).ok()) world_.Problem("a read fails during the handover");
+    });
+    RespClient client(world_);
+    client.patience_ms = 15'000;
+    client.GoTo(*primary_);
+    world_.SleepUpTo(2000);
+    client.Insist({"SET", "k", "1"});
+    world_.SleepUpTo(2000);
+    const RespValue reply = client.Ask({"CLUSTER", "FAILOVER", "TO", NodeIdText(replica.id)});
+    if (!reply.ok()) world_.Problem("a failover to a replica with scripts gets '{}'", reply.text);
+    world_.Sleep(1000);
+    world_.closes = true;
+  }
+
+  /// Pipelines at all other nodes need a dead shard as their second one.
+  void QueueForDeadShard() {
+    const TopologyShard dead = *world_.topology().ShardWith(primary_->id);
+    const auto is_of_dead = [&dead](const Host& host) {
+      return std::ranges::count(dead.replicas, host.id, &ShardReplica::node) > 0;
+    };
+    const std::vector<NodeId>& voters = world_.topology().voters;
+    const auto dead_voters = std::ranges::count_if(
+        voters, [&](NodeId voter) { return is_of_dead(*world_.HostOf(voter)); });
+    if (2 * static_cast<size_t>(dead_voters) >= voters.size()) return;
+    std::string live = "{0}";
+    for (int i = 1; world_.PrimaryOf(live) == primary_; ++i) live = fmt::format("{{{}}}", i);
+    std::erase_if(others_, [&](const Host* host) { return is_of_dead(*host); });
+    for (const ShardReplica& replica : dead.replicas) world_.HostOf(replica.node)->Kill();
+    for (const Host* const host : others_)
+      world_.Spawn([this, host, name = fmt::format("{}-of-host-{}", live, host->number)] {
+        const std::string id = name + "-anonymous-session";
+        std::vector<Words> pipeline;
+        for (int i = 0; i < 4; ++i)
+          pipeline.insert(pipeline.end(), {{"SET", name + std::to_string(i), "1"},
+                                           {"RENAME", name + std::to_string(i), "k"},
+                                           {"SESSION.PUT", "safe", id + std::to_string(i), ""},
+                                           {"SESSION.ROTATE", id + std::to_string(i), "USER", "k"},
+                                           {"SESSION.STATS", "safe"}});
+        RespClient client(world_);
+        client.patience_ms = 60'000;
+        client.GoTo(*host);
+        const int64_t sent_ms = world_.now_ms();
+        const std::vector<RespValue> replies = client.AskAll(pipeline);
+        if (!replies[0].ok() || replies[1].ok())
+          world_.Problem("a rename gets '{}' and '{}'", replies[0].text, replies[1].text);
+        if (world_.now_ms() - sent_ms > 7000)
+          world_.Problem("a pipeline towards a dead shard takes {} ms", world_.now_ms() - sent_ms);
+      });
+    world_.Sleep(8000);
   }
 
   void RunScriptsAtReplica() {

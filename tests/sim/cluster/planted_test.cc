@@ -107,6 +107,8 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kCountsOwnStall, "CountsOwnStall"),
                     std::pair(Bug::kScriptStarvesListeners, "ScriptStarvesListeners"),
                     std::pair(Bug::kScriptsDelayHandOver, "ScriptsDelayHandOver"),
+                    std::pair(Bug::kSuccessorRunsScripts, "SuccessorRunsScripts"),
+                    std::pair(Bug::kCallsWaitSerially, "CallsWaitSerially"),
                     std::pair(Bug::kScriptBlocksFailover, "ScriptBlocksFailover"),
                     std::pair(Bug::kResendsFatalRequest, "ResendsFatalRequest")),
     kName);

@@ -20,6 +20,17 @@ TEST(TopologyDocumentTest, IsReadAsItWasWritten) {
   EXPECT_TRUE(read->Is(*written));
 }
 
+TEST(TopologyDocumentTest, OnlyAHigherVersionOfTheSameClusterIsLater) {
+  Topology known = ExampleTopology();
+  const std::string bytes = (*EncodeTopology(known))->bytes;
+  EXPECT_FALSE(EncodesLaterTopology(bytes, known));
+  --known.version;
+  EXPECT_TRUE(EncodesLaterTopology(bytes, known));
+  EXPECT_FALSE(EncodesLaterTopology("", known));
+  ++known.cluster;
+  EXPECT_FALSE(EncodesLaterTopology(bytes, known));
+}
+
 // Whatever is cut off, the settings at the end are missing.
 TEST(TopologyDocumentTest, ACutOffOneIsRefused) {
   const std::string bytes = (*EncodeTopology(ExampleTopology()))->bytes;

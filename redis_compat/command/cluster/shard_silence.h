@@ -1,0 +1,23 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "store/base/time.h"
+#include "store/cluster/topology/topology.h"
+
+namespace cloakroom {
+
+/// For how long this node has heard from no node that could serve `shard`. Returns 0 for nullptr,
+/// and for a shard with a node that has not made contact yet.
+[[nodiscard]] inline TimeMs SilenceMs(const ClusterControl& cluster, const TopologyShard* shard) {
+  if (shard == nullptr) return 0;
+  TimeMs silence_ms = INT64_MAX;
+  for (const ShardReplica& replica : shard->replicas)
+    if (replica.in_sync)
+      silence_ms = std::min(silence_ms, cluster.LastContact(replica.node).since_contact_ms);
+  return silence_ms == INT64_MAX ? 0 : std::max<TimeMs>(silence_ms, 0);
+}
+
+}  // namespace cloakroom
