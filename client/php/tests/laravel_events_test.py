@@ -49,10 +49,19 @@ class EndedLogins(RememberCase):
 
     def test_other_device_logout_ends_them_and_keeps_the_caller(self) -> None:
         self.page(self.REMEMBER, other := Browser(self.app))
-        self.page("Auth::logoutOtherDevices('old');")
+        self.page("Auth::logoutOtherDevices('old');", boot=CHECKS_HASH)
         self.assertEqual(details(self.place, "ana"), ["other devices logged out"])
         self.assertEqual([self.page(WHO, other), self.page(WHO), self.remembered(self.browser)],
                          [None, "ana", "ana"])
+
+    def test_other_device_logout_acts_only_if_some_route_checks_the_hash(self) -> None:
+        self.page(self.REMEMBER, other := Browser(self.app))
+        self.page("Auth::logoutOtherDevices('old');")
+        self.assertEqual(self.page(WHO, other), "ana")
+        self.page("""app('router')->get('private', fn () => '')
+                ->middleware(Illuminate\\Session\\Middleware\\AuthenticateSession::class);
+            Auth::logoutOtherDevices('old');""")
+        self.assertIsNone(self.page(WHO, other))
 
     def test_other_guards_user_with_the_same_id_ends_nothing(self) -> None:
         self.operate("""auth('admin')->loginUsingId('ana');

@@ -11,6 +11,7 @@ use Illuminate\Contracts\Auth\UserProvider;
 use Illuminate\Database\Connection;
 use Illuminate\Database\Eloquent\Model;
 use Illuminate\Routing\MiddlewareNameResolver;
+use Illuminate\Routing\Route;
 use Illuminate\Session\Middleware\AuthenticateSession;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
@@ -27,18 +28,25 @@ final class EndedLogins
     {
     }
 
-    /** Follows `Auth::logoutOtherDevices()`. */
+    /** Follows `Auth::logoutOtherDevices()`, which has no effect in an application without AuthenticateSession. */
     public function afterOtherDeviceLogout(string $guard, Authenticatable $user): void
     {
-        if ($guard === $this->guard) {
-            $this->afterCommit($user, fn () => $this->endOthers($user, Users::OTHERS_ENDED));
+        if ($guard !== $this->guard) {
+            return;
         }
+        $routes = app('router')->getRoutes()->getRoutes();
+        if ($this->checksPasswordHashes(array_map(static fn (Route $route) => $route->middleware(), $routes))) {
+            $this->afterCommit($user, fn () => $this->endOthers($user, Users::OTHERS_ENDED));
+            return;
+        }
+        app('log')->warning('Cloakroom: logoutOtherDevices() has ended no session, because no route checks this guard'
+            . ' with AuthenticateSession. Add that middleware, or call session()->endOtherDevices().');
     }
 
     /** Laravel rejects the logins from before a reset only where AuthenticateSession runs. */
     public function afterPasswordReset(Authenticatable $user): void
     {
-        if (!$this->checksPasswordHashes()) {
+        if (!$this->checksPasswordHashes([])) {
             return;
         }
         $this->afterCommit($user, function () use ($user): void {
@@ -118,13 +126,18 @@ final class EndedLogins
         $hasWaited = true;
     }
 
-    /** Whether the group `web` or the reset's own route has AuthenticateSession, which checks the default guard. */
-    private function checksPasswordHashes(): bool
+    /**
+     * Whether the group `web`, the current route or `$more` has AuthenticateSession, which checks the default guard.
+     *
+     * @param array<mixed> $more lists of middleware
+     */
+    private function checksPasswordHashes(array $more): bool
     {
         $router = app('router');
         [$aliases, $groups] = [$router->getMiddleware(), $router->getMiddlewareGroups()];
         $resolve = static fn (mixed $name): mixed => MiddlewareNameResolver::resolve($name, $aliases, $groups);
-        $middleware = Arr::flatten(array_map($resolve, ['web', ...($router->current()?->gatherMiddleware() ?? [])]));
+        $names = Arr::flatten(['web', $router->current()?->gatherMiddleware() ?? [], $more]);
+        $middleware = Arr::flatten(array_map($resolve, $names));
         $isCheck = static fn (mixed $name): bool => is_a($name, AuthenticateSession::class, allow_string: true);
         return config('auth.defaults.guard') === $this->guard && array_filter($middleware, $isCheck);
     }
