@@ -192,7 +192,8 @@ run_platform() {
       ;;
     trixie | sid) on_platform=$platform check "${stores[@]}" -L '^(php|ruby)$' ;;
     experimental)
-      on_platform=$platform check "${stores[@]}" -R '^(stores_symfony|walks_symfony|package_php|pages_php)$'
+      on_platform=$platform check "${stores[@]}" \
+        -R '^(stores_(php|laravel|symfony)|walks_symfony|package_php|pages_php)$'
       ;;
     django5 | django6)
       if command -v micromamba >/dev/null; then

@@ -3,7 +3,7 @@
 than this machine has. The platform is installed in build/platforms at its first use.
 
 trixie, sid       `php` and `ruby` are those of that Debian, whose files are in $CLOAKROOM_SYSTEM
-experimental      `php` is that of sid, with Symfony from Debian experimental
+experimental      `php` is that of sid, with Symfony and Predis from Debian experimental
 django5, django6  $CLOAKROOM_PYTHON is a Python from conda-forge with Django, Flask and redis-py
 newest            `node` is conda-forge's newest, and the Node tests' libraries are npm's newest"""
 
@@ -49,7 +49,7 @@ def debian_hook(name: str) -> str:
     """Returns the option of mmdebstrap that adds packages from a second suite."""
     if name == "experimental":
         # Apt takes a package from experimental only if it is pinned.
-        pin = r"Package: php-symfony*\nPin: release a=experimental\nPin-Priority: 990\n"
+        pin = r"Package: php-symfony* php-predis\nPin: release a=experimental\nPin-Priority: 990\n"
         return ("""--setup-hook=cd "$1/etc/apt" && sed -i '1{p; s/ sid / experimental /}'"""
                 f" sources.list && printf '{pin}' >preferences")
     gems = (f"sed -i '2,$d; s/ {name} / bookworm /' /etc/apt/sources.list && apt-get -qq update &&"

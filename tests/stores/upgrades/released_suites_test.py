@@ -48,6 +48,8 @@ DIFFERENCES: dict[str, dict[str, str]] = {
         "errors hold no session id with ioredis 5": ADVICE,
         "errors hold no session id with node-redis 5": ADVICE,
         "login without maxAge uses the policy's idle timeout": LIFETIME,
+        **{f"lost replies never give a request another's reply with {client}":
+           "a read is repeated after a lost reply" for client in ("ioredis 5", "node-redis 5")},
         "test/versions.test.js": VERSIONS,
         **{f"the calls on the page {page}.md do what it says": COPIES
            for page in ("fastify", "fetch", "hono")},
@@ -124,6 +126,8 @@ DIFFERENCES: dict[str, dict[str, str]] = {
             "version_0_2_0_refuses_a_converted_session_and_leaves_it_intact")},
     },
     "ruby": {
+        "RememberOwnerTest#test_device_stays_while_the_cookie_of_another_scope_is_valid":
+            "a password change ends the user's other devices at once",
         **{f"{suite}#test_{name}": SECRET for suite in ("RackTest", "RailsTest") for name in (
             "duplicate_logins_need_a_secret_and_leave_each_other_alone_without_one",
             "session_update_command_is_not_undone_by_a_login_that_is_sent_twice")},
