@@ -472,7 +472,7 @@ bool ClusterNode::DelaysScripts() const {
   // The request to take over stays in the topology if the cluster fails meanwhile.
   if (!is_here_)
     return IsSuccessor() && !InjectBug(Bug::kSuccessorRunsScripts) &&
-           env_.clock.MonotonicUs() - topology_changed_us_ < ClusterMember::kCatchUpMs * 1000;
+           env_.clock.MonotonicUs() - topology_changed_us_ < SuccessorWait::kLimitMs * 1000;
   return rpc_->wind_down.is_on() ||
          (shard_->steady() - became_primary_ms_ < kReplicasConnectMs &&
           (!shard_->HasReached(AckLevel::kReplicas, first_record_) || HasLaggingReplica()));

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "redis_compat/command/cluster/cluster_control.h"
-#include "redis_compat/command/cluster/shard_silence.h"
+#include "redis_compat/command/cluster/shard_contact.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
@@ -76,10 +76,11 @@ bool Primaries::IsBusy(ShardId shard) const {
   return found != nullptr && control_.cluster->IsBusy(found->primary);
 }
 
-TimeMs Primaries::SilenceMs(ShardId shard) const {
+TimeMs Primaries::UnreachableMs(ShardId shard) const {
   const Topology* const topology = control_.cluster->topology();
-  return topology == nullptr ? 0
-                             : cloakroom::SilenceMs(*control_.cluster, topology->FindShard(shard));
+  return topology == nullptr
+             ? 0
+             : cloakroom::UnreachableMs(*control_.cluster, topology->FindShard(shard));
 }
 
 bool Primaries::WasStalledBy(std::string_view request) const {

@@ -61,7 +61,7 @@ class Primaries {
   /// Whether the primary of `shard` reports that its event loop is busy.
   [[nodiscard]] bool IsBusy(ShardId shard) const;
   /// For how long all nodes that could serve `shard` have been silent.
-  [[nodiscard]] TimeMs SilenceMs(ShardId shard) const;
+  [[nodiscard]] TimeMs UnreachableMs(ShardId shard) const;
   /// See ClusterControl::HasStalledPrimary.
   [[nodiscard]] bool WasStalledBy(std::string_view request) const;
 

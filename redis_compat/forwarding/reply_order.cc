@@ -74,7 +74,7 @@ TimeMs ReplyOrder::WaitedBehindMs(ShardId shard) const {
   }
   if (received_ms > now - kPromptMs) [[likely]]
     return 0;
-  return std::min(now - received_ms, context_.primaries.SilenceMs(shard));
+  return std::min(now - received_ms, context_.primaries.UnreachableMs(shard));
 }
 
 bool ReplyOrder::HoldsPushes(bool has_partial_reply) {

@@ -174,6 +174,14 @@ uint64_t ClusterReplica::ConfirmedBy(NodeId node) const {
   return confirmed;
 }
 
+TimeMs ClusterReplica::SinceAckMs(NodeId node) const {
+  TimeMs since_ms = INT64_MAX;
+  replication_.streams().ForEach([&](const ReplicationStreams::Replica& replica) {
+    if (replica.member == node) since_ms = std::min(since_ms, replica.since_contact_ms);
+  });
+  return since_ms;
+}
+
 bool ClusterReplica::HasAnswered() const {
   const Durability& durability = shard_.durability();
   // Do not wait for records that a failing disk may never write.

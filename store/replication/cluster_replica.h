@@ -80,6 +80,7 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
     return !shard_.durability().Refuses() && !HasHungDisk();
   }
   [[nodiscard]] bool HasAnswered() const override;
+  [[nodiscard]] TimeMs SinceAckMs(NodeId node) const override;
   [[nodiscard]] bool Lead(uint64_t epoch) override;
   void Follow(NodeId primary, const PeerAddress& address, uint64_t epoch) override;
   void Rest() override;

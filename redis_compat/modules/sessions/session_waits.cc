@@ -4,13 +4,12 @@
 
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/cluster/cluster_settings.h"
-#include "redis_compat/command/cluster/shard_silence.h"
+#include "redis_compat/command/cluster/shard_contact.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/dispatch/late_revocation.h"
 #include "redis_compat/dispatch/services.h"
 #include "store/base/inject_bug.h"
-#include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/user_checks.h"
 #include "store/operations/sessions/session_rules.h"
@@ -43,13 +42,14 @@ Result<bool> MayWaitUpTo(CommandContext& ctx, TimeMs limit_ms) {
 }
 
 /// For how long the shard of `slot` has been silent. Without a slot: the longest of any shard.
-TimeMs SilenceOfOwnerMs(const CommandContext& ctx, std::optional<uint32_t> slot) {
+TimeMs OwnerUnreachableMs(const CommandContext& ctx, std::optional<uint32_t> slot) {
   const ClusterControl& cluster = *ctx.server.cluster;
   const Topology& topology = *cluster.topology();
-  if (slot) return SilenceMs(cluster, topology.OwnerOf(*slot));
+  if (slot) return UnreachableMs(cluster, topology.OwnerOf(*slot));
   TimeMs longest_ms = 0;
   for (const TopologyShard& shard : topology.shards)
-    if (HasSlots(topology, shard.id)) longest_ms = std::max(longest_ms, SilenceMs(cluster, &shard));
+    if (std::ranges::find(topology.slots, shard.id, &SlotRange::shard) != topology.slots.end())
+      longest_ms = std::max(longest_ms, UnreachableMs(cluster, &shard));
   return longest_ms;
 }
 
@@ -76,7 +76,7 @@ Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::stri
   const bool is_outgoing = logins->IsOutgoing(ns, user, ctx.client.id);
   TRY(const bool may_wait, is_outgoing ? MayWaitUpTo(ctx, kOtherShardMs) : false);
   const auto is_dead = [&ctx](uint32_t slot) {
-    return SilenceOfOwnerMs(ctx, slot) >= kOtherShardMs;
+    return OwnerUnreachableMs(ctx, slot) >= kOtherShardMs;
   };
   if (may_wait && !logins->IsStranded(ns, user, is_dead)) {
     // Delay new session moves for longer on each retry, until the moves in progress have time to
@@ -115,12 +115,12 @@ bool AsksToConfirm(CommandContext& ctx, std::string_view ns, std::string_view us
 Result<void> CheckNotOverdue(const CommandContext& ctx, std::optional<uint32_t> slot) {
   if (!ctx.client.wait.is_new() || InjectBug(Bug::kCallsWaitSerially)) return {};
   const TimeMs now = ctx.shard.steady();
-  const TimeMs silence_ms = SilenceOfOwnerMs(ctx, slot);
+  const TimeMs unreachable_ms = OwnerUnreachableMs(ctx, slot);
   const bool has_waited =
-      silence_ms >= kOtherShardMs && ctx.client.received_ms <= now - kOtherShardMs;
+      unreachable_ms >= kOtherShardMs && ctx.client.received_ms <= now - kOtherShardMs;
   // A forwarded command may have been queued at the other node, before it was received here.
   const TimeMs since_ms =
-      std::min(ctx.client.received_ms, now - std::min(silence_ms, kOtherShardMs));
+      std::min(ctx.client.received_ms, now - std::min(unreachable_ms, kOtherShardMs));
   if (has_waited || ctx.services.rpc().calls.HasTimedOut(slot, since_ms))
     return OtherShardUnreachable();
   return {};

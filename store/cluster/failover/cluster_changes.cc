@@ -130,10 +130,11 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
       is_asked ? events_.is_reached(shard->wanted)
                : (hands_over_ || HasNode(released, node())) && !FitSuccessors(next, *shard).empty();
   const int64_t now_us = env_.clock.BootUs();
-  if (catch_up_.successor != shard->wanted) catch_up_ = {shard->wanted, now_us + kCatchUpMs * 1000};
-  const bool lags = is_asked && !replicas_->Has(shard->wanted, catch_up_.lacked.value_or(0));
+  successor_wait_.Follow(shard->wanted, now_us);
+  const bool lags =
+      is_asked && successor_wait_.Lags(*replicas_, host_->SinceAckMs(shard->wanted), now_us);
   const bool is_in_vain =
-      lags && (now_us >= catch_up_.until_us || !events_.may_take_over(shard->wanted));
+      lags && (successor_wait_.IsOver(now_us) || !events_.may_take_over(shard->wanted));
   if (is_asked && (may_leave == false || is_in_vain)) {
     shard->wanted = kNoNode;
     return true;
@@ -204,11 +205,9 @@ bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   host_->Wake();
   // The successor may be running a script. Once the topology names it, it starts no further one.
   const uint64_t newest = host_->newest().sequence;
-  if (live_successor != kNoNode && !is_hung && !catch_up_.lacked &&
-      !replicas_->Has(live_successor, newest)) {
-    catch_up_ = {live_successor, now_us + kCatchUpMs * 1000, newest};
+  if (live_successor != kNoNode && !is_hung && !replicas_->Has(live_successor, newest) &&
+      successor_wait_.Retry(live_successor, now_us, newest))
     return std::exchange(shard.wanted, live_successor) != live_successor;
-  }
   handover_until_us_ = now_us + kHandOverAgainMs * 1000;
   return std::exchange(shard.wanted, kNoNode) != kNoNode;
 }

@@ -426,7 +426,7 @@ void ClusterMember::StopLeading() {
   ended_epoch_ = std::exchange(led_epoch_, 0);
   hands_over_ = false;
   handover_ = Handover::kNo;
-  catch_up_ = {};
+  successor_wait_ = {};
   replicas_.reset();
   host_->Rest();
   DCHECK(!MayAnswer());  // the voters may grant the lease to a successor at once

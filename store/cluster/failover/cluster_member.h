@@ -22,6 +22,7 @@
 #include "store/cluster/failover/shard_host.h"
 #include "store/cluster/failover/shard_message.h"
 #include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/failover/successor_wait.h"
 #include "store/cluster/topology/topology_register.h"
 #include "store/env/clock.h"
 #include "store/env/disk.h"
@@ -35,10 +36,6 @@ namespace cloakroom {
 /// replica lead or follow. It has no sockets: its owner sends and delivers the messages.
 class ClusterMember {
  public:
-  /// How long a primary serves on while its requested successor catches up. That is a little longer
-  /// than a script runs before it counts as slow.
-  static constexpr TimeMs kCatchUpMs = 6000;
-
   struct Options {
     std::string directory;  // the directory that holds this node's vote
     TopologyNode self{};    // how others reach this node; id and build are set here
@@ -291,14 +288,7 @@ class ClusterMember {
   Handover handover_ = Handover::kNo;  // the state of a handover
   bool hands_over_ = false;            // HandOver was called
   int64_t handover_until_us_ = 0;      // the handover's deadline, then the earliest retry
-  /// The wait for a successor that is not in sync, or has missed the first attempt. This primary
-  /// serves meanwhile.
-  struct CatchUp {
-    NodeId successor = kNoNode;
-    int64_t until_us = 0;
-    std::optional<uint64_t> lacked{};  // the record that the first attempt waited for
-  };
-  CatchUp catch_up_;
+  SuccessorWait successor_wait_;
 };
 
 }  // namespace cloakroom

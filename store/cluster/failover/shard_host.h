@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "store/base/time.h"
 #include "store/cluster/failover/shard_message.h"
 #include "store/cluster/topology/topology.h"
 #include "store/env/network.h"
@@ -41,6 +42,9 @@ class ShardHost {
 
   /// Whether no reply is still waiting for its record to become durable or replicated.
   [[nodiscard]] virtual bool HasAnswered() const { return true; }
+
+  /// The time since the replica on `node` last sent an acknowledgement to this primary.
+  [[nodiscard]] virtual TimeMs SinceAckMs(NodeId /*node*/) const { return 0; }
 
   /// Becomes the primary of `epoch`. Until the next role change, the replica may write records and
   /// reply to clients, but only while ClusterMember::Serves is true.

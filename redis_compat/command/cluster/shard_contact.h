@@ -11,13 +11,14 @@ namespace cloakroom {
 
 /// For how long this node has heard from no node that could serve `shard`. Returns 0 for nullptr,
 /// and for a shard with a node that has not made contact yet.
-[[nodiscard]] inline TimeMs SilenceMs(const ClusterControl& cluster, const TopologyShard* shard) {
+[[nodiscard]] inline TimeMs UnreachableMs(const ClusterControl& cluster,
+                                          const TopologyShard* shard) {
   if (shard == nullptr) return 0;
-  TimeMs silence_ms = INT64_MAX;
+  TimeMs unreachable_ms = INT64_MAX;
   for (const ShardReplica& replica : shard->replicas)
     if (replica.in_sync)
-      silence_ms = std::min(silence_ms, cluster.LastContact(replica.node).since_contact_ms);
-  return silence_ms == INT64_MAX ? 0 : std::max<TimeMs>(silence_ms, 0);
+      unreachable_ms = std::min(unreachable_ms, cluster.LastContact(replica.node).since_contact_ms);
+  return unreachable_ms == INT64_MAX ? 0 : std::max<TimeMs>(unreachable_ms, 0);
 }
 
 }  // namespace cloakroom
