@@ -4,9 +4,12 @@ import contextlib
 import pathlib
 import subprocess
 import sys
+from unittest import mock
 
+import redis
 from asgiref.sync import async_to_sync, sync_to_async
 from clients import ClockCase
+from django_site import DjangoCase, stored  # It sets Django up, which the models below need.
 from django.contrib import auth
 from django.contrib.auth.backends import BaseBackend, ModelBackend
 from django.contrib.sessions.models import Session
@@ -15,7 +18,6 @@ from django.db import connection, transaction
 from django.db.models import Value, signals
 from django.test import Client, override_settings
 from django.test.utils import CaptureQueriesContext
-from django_site import DjangoCase, stored
 
 User = auth.get_user_model()
 USUAL = "django.contrib.auth.backends.ModelBackend"
@@ -30,6 +32,11 @@ class AdmitsStaff(ModelBackend):
 class OwnLookup(BaseBackend):
     def get_user(self, user_id):
         return User.objects.filter(pk=user_id).first()
+
+
+class StrictLookup(BaseBackend):
+    def get_user(self, user_id):
+        return User.objects.get(pk=user_id)
 
 
 class OnlyPermissions:
@@ -71,6 +78,10 @@ class AccountsTest(ClockCase, DjangoCase):
             user.is_active = Value(False)
             user.save()
 
+        def use_text(user):
+            user.is_active = "False"
+            user.save()
+
         def change_password_too(user):
             user.set_password("new")
             deactivate(user)
@@ -78,7 +89,7 @@ class AccountsTest(ClockCase, DjangoCase):
         for change in (deactivate, lambda user: deactivate(user, update_fields=["is_active"]),
                        lambda user: deactivate(User.objects.only("email").get(pk=user.pk)),
                        async_to_sync(sync_to_async(deactivate)), load_fixture, use_expression,
-                       change_password_too):
+                       use_text, change_password_too):
             change(self.logged_in())
             self.assert_ended("user deactivated")
             User.objects.filter(pk=self.pk).update(is_active=True)
@@ -132,8 +143,27 @@ class AccountsTest(ClockCase, DjangoCase):
             self.assert_stays()
         self.assert_ended("user deactivated")
 
+    def test_manual_transaction_counts_once_autocommit_is_back(self):
+        def change_password(user):
+            user.set_password("new")
+            user.save()
+
+        for change, reason in ((deactivate, "user deactivated"), (User.delete, "user deleted"),
+                               (change_password, "password changed")):
+            user = self.logged_in()
+            for finish in (transaction.rollback, transaction.commit):
+                transaction.set_autocommit(False)
+                try:
+                    change(User.objects.get(pk=user.pk))
+                    self.assert_stays()
+                finally:
+                    finish()
+                    transaction.set_autocommit(True)
+            self.assert_ended(reason)
+
     def test_backend_that_admits_her_keeps_her_login_until_she_is_deleted(self):
-        for backend in (ALLOW_ALL, f"{__name__}.AdmitsStaff", f"{__name__}.OwnLookup"):
+        for backend in (ALLOW_ALL, f"{__name__}.AdmitsStaff", f"{__name__}.OwnLookup",
+                        f"{__name__}.StrictLookup"):
             with override_settings(AUTHENTICATION_BACKENDS=[backend,
                                                             f"{__name__}.OnlyPermissions"]):
                 user = self.logged_in(backend, is_staff=True)
@@ -164,6 +194,15 @@ class AccountsTest(ClockCase, DjangoCase):
         with self.outage(0, executed=False), self.assertLogs("cloakroom", "WARNING"):
             deactivate(user)
         self.assert_sees(None, None)
+
+    def test_commit_waits_for_a_silent_server_only_once(self):
+        ids = [self.logged_in().pk for _ in range(3)]
+        silent = mock.patch("cloakroom.Cloakroom.end_all_devices", side_effect=redis.TimeoutError)
+        with silent as end, self.assertLogs("cloakroom", "WARNING"):
+            User.objects.filter(pk__in=ids).delete()
+        self.assertEqual(end.call_count, 1)
+        self.logged_in().delete()
+        self.assert_ended("user deleted")
 
     def test_custom_models_and_a_second_database(self):
         site = pathlib.Path(__file__).with_name("custom_user_site.py")

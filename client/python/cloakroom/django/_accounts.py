@@ -6,23 +6,35 @@ backends decide, as they would at each session's next request.
 """
 
 import functools
+import threading
 from typing import Any
 
 from django.apps import apps
 from django.conf import settings
 from django.contrib import auth
-from django.db import router, transaction
+from django.core.exceptions import ObjectDoesNotExist
+from django.db import router
 from django.db.models import Model, signals
 
 from .._errors import warn
 from .._history import USER_DEACTIVATED, USER_DELETED
+from .._redis_py import TIMEOUTS
 from .._replies import named
 from .._updates import request_sessions
-from ._passwords import password_saved, watch_unusable_passwords
+from ._passwords import after_commit, password_saved, watch_unusable_passwords
 from ._session import SessionStore
 from ._settings import configured, is_engine, option
 
 _WAS_ACTIVE = "_cloakroom_was_active"  # An attribute of a user, from `pre_save` to `post_save`.
+_FALSE_TEXTS = ("f", "False", "0")  # What a BooleanField stores as false.
+
+
+class _Timeouts(threading.local):
+    """Lets a commit that has deleted many users wait for a silent server only once."""
+    count = 0
+
+
+_timeouts = _Timeouts()
 
 
 def _rejects(backend: Any, id: object, database: str) -> bool:
@@ -32,7 +44,10 @@ def _rejects(backend: Any, id: object, database: str) -> bool:
     if not hasattr(backend, "get_user"):  # It only grants permissions.
         return True
     if type(backend).get_user is not ModelBackend.get_user:
-        return backend.get_user(id) is None
+        try:
+            return backend.get_user(id) is None
+        except ObjectDoesNotExist:
+            return True
     # ModelBackend itself may read from a replica that does not have the change yet.
     user = auth.get_user_model()._default_manager.using(database).filter(pk=id).first()
     return user is None or not backend.user_can_authenticate(user)
@@ -47,7 +62,9 @@ def _end_by_backend(user: str, backends: set[str], reason: str) -> None:
             client.end_device(user, device.handle, reason=reason)
 
 
-def _end_logins(id: object, database: str, reason: str) -> None:
+def _end_logins(id: object, database: str, reason: str, timeouts_before: int) -> None:
+    if _timeouts.count != timeouts_before:
+        return
     user = str(id)
     try:
         paths = set(settings.AUTHENTICATION_BACKENDS)
@@ -57,6 +74,7 @@ def _end_logins(id: object, database: str, reason: str) -> None:
         elif rejecting:
             _end_by_backend(user, rejecting, reason)
     except Exception as error:  # The change is committed, and Django itself rejects the logins.
+        _timeouts.count += isinstance(error, TIMEOUTS)
         warn(f"Cannot end a user's sessions ({reason})", error)
         return
     for session in request_sessions(user):
@@ -81,7 +99,7 @@ def _has_logins(database: str) -> bool:
 
 def _may_deactivate(user: Any, raw: bool, update_fields: Any) -> bool:
     value = vars(user).get("is_active", True)  # It is absent if it is deferred, or no field.
-    if value and not hasattr(value, "resolve_expression"):
+    if value and not hasattr(value, "resolve_expression") and value not in _FALSE_TEXTS:
         return False
     if update_fields is not None and "is_active" not in update_fields:
         return False
@@ -98,7 +116,8 @@ def _user_saving(instance: Any, raw: bool, using: str, update_fields: Any, **_: 
 
 
 def _end_after_commit(user: Any, database: str, reason: str) -> None:
-    transaction.on_commit(functools.partial(_end_logins, _id_of(user), database, reason), database)
+    end = functools.partial(_end_logins, _id_of(user), database, reason, _timeouts.count)
+    after_commit(end, database)
 
 
 def _saved(instance: Any, using: str, **_: Any) -> None:

@@ -2,6 +2,7 @@
 Saving an unusable one only logs them out."""
 
 import functools
+from collections.abc import Callable
 from typing import Any
 
 from django.contrib import auth
@@ -18,6 +19,15 @@ from ._visit import auth_id, record_password_check
 
 _STORE_ERRORS: tuple[type[Exception], ...] = (Error, *CLIENT_ERRORS)
 _UNUSABLE = "_cloakroom_unusable"  # An attribute of a user: the unsaved hash that nothing matches.
+
+
+def after_commit(action: Callable[[], None], database: str) -> None:
+    """With autocommit turned off, Django accepts a callback only inside of an atomic block."""
+    if transaction.get_autocommit(database):
+        action()
+        return
+    with transaction.atomic(database, savepoint=False):
+        transaction.on_commit(action, database)
 
 
 def _own_sessions(user: str) -> list[SessionStore]:
@@ -72,7 +82,7 @@ def password_saved(instance: Any, created: bool, using: str, update_fields: Any,
     # End the other sessions only if Django is certain to reject them.
     if (type(instance).get_session_auth_hash is AbstractBaseUser.get_session_auth_hash
             and option("USER") == auth.SESSION_KEY):
-        transaction.on_commit(lambda: _end_other_devices(user), using)
+        after_commit(lambda: _end_other_devices(user), using)
 
 
 def keep_later_hash(session: SessionStore) -> None:
