@@ -26,14 +26,14 @@ _EXPLAIN_PAUSE_S = 60  # For how long SESSION.EXPLAIN is left out after the acco
 _SLOT_REUSE_S = 60  # For how long new anonymous sessions go to the slot that the server has chosen.
 
 
-def id_in(profile: Mapping[str, object]) -> object:
+def id_in(profile: Mapping[str, object], option: str = "user") -> object:
     """Returns the user id from a profile, such as that of an ID token, or None if it is empty."""
     for key in ("id", "sub", "username", "email"):
         if profile.get(key) is not None:
             return profile[key]
     if profile:
-        raise TypeError("The option user must find an id, or a dict that has id, sub, username "
-                        "or email")
+        raise TypeError(f"The option {option} must find an id, or a dict that has id, sub, "
+                        "username or email")
     return None
 
 
@@ -224,7 +224,7 @@ class Store:
             if isinstance(found, list | tuple):
                 found = found[0] if found else None
             if isinstance(found, Mapping):
-                found = id_in(found)
+                found = id_in(found, "impersonator")
             if found is True or isinstance(found, list | tuple | set):
                 raise TypeError(f"The key {key!r} must hold the impersonator's id, not a "
                                 f"{type(found).__name__}")

@@ -304,6 +304,11 @@ class FlaskTest(ClockCase, FlaskCase):
         for routes in (Blueprint("polls", __name__), fastapi.APIRouter()):
             self.assertRaisesRegex(TypeError, "takes a view", cloakroom.flask.passive, routes)
 
+    def test_mark_that_is_applied_during_a_request_says_that_it_is_late(self):
+        with warnings() as said, self.app.test_request_context():
+            cloakroom.flask.passive(lambda: "")
+        self.assertIn("passive has no effect", *said)
+
     def test_whole_class_or_bound_method_is_passive(self):
         @cloakroom.flask.passive
         class Unread(MethodView):

@@ -200,6 +200,10 @@ class FlaskTest(ClockCase, FlaskCase):
         self.enter({"raises": 1})
         self.assertEqual((self.status, self.visit(who), self.acting_as("ana")), (500, "sam", []))
 
+    def test_value_that_needs_a_function_names_the_option(self):
+        self.configure(impersonator="support")
+        self.assertRaisesRegex(TypeError, "option impersonator", self.enter, {"employee": "sam"})
+
 
 class CoreTest(ClockCase, unittest.TestCase):
     def test_function_finds_the_employee(self):

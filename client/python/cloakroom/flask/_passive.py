@@ -11,6 +11,7 @@ from .. import _activity
 from .._activity import ORDINARY, View, visible_activity_of
 from .._calls import Cloakroom
 from .._core import RequestSession
+from .._errors import warn_once
 from .._timer import extend_in_time
 
 _DECIDE = "cloakroom.decide"  # The key in the WSGI environ of a function that takes the view.
@@ -19,6 +20,9 @@ _DECIDE = "cloakroom.decide"  # The key in the WSGI environ of a function that t
 def passive(view: View) -> View:
     """Marks a view whose requests extend neither the session nor its cookie, unless they change the
     session."""
+    if flask.has_request_context():
+        warn_once("The mark passive has no effect on the request during which it is applied, as by "
+                  "method_decorators. Put it on the view or its method, or use the option passive")
     _decide_before_views()
     return _activity.passive(view)
 
