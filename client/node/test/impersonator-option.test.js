@@ -89,6 +89,15 @@ for (const Store of [CloakroomStore, DropInStore]) {
     }
   });
 
+  test(`${Store.name}: a device call stores a login that waits`, async (t) => {
+    const { after, store } = await site(t, { Store, user: ofPassport, impersonator: TICKET });
+    const listed = await (await after(login('sam'))).run(
+      inTurn(login('bob'), (req) => store.devices(req)));
+    assert.deepEqual(listed.map(({ current }) => current), [true]);
+    const ana = await after(login('sam'), inTurn(login('ana'), (req) => store.endAllDevices(req)));
+    assert.deepEqual([await ana.run(read), await actors(store, 'ana')], [{}, []]);
+  });
+
   test(`${Store.name}: a function that finds no id logs no customer in`, async (t) => {
     let id = TICKET.id;
     const warnings = [];

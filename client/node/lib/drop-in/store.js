@@ -2,6 +2,7 @@
 // documents the methods.
 'use strict';
 const { EventEmitter } = require('node:events');
+const { promisify } = require('node:util');
 const { answer } = require('../answer');
 const { monotonicNow } = require('../clock');
 const { secondsLeft, timeLeft } = require('../core/extension');
@@ -23,6 +24,7 @@ const { checkOptions } = require('./options');
 const { delayLogin, watchPassport } = require('./owner');
 const { checkPassive, isUnchanged, onFastifySession, withholdCookie } = require('./passive');
 const { METADATA, Records, emptyRead, generationOf, keyOf } = require('./records');
+const { PassportLogin } = require('./request-state');
 const { saveSession } = require('./save');
 const { Tracker, reqOf } = require('./tracker');
 
@@ -406,6 +408,9 @@ class DropInStore extends Store {
     const request = this.#tracker.revoker(who);
     if (!session && !request.lastUser && !who.sessionStore) {
       throw new TypeError('the request has no session of this store: pass the id of the user');
+    }
+    if (session && request.passportLogin === PassportLogin.DELAYED) {
+      await promisify(session.save).call(session);
     }
     const id = idOf(who);
     await this.#writing.get(id);
