@@ -23,8 +23,8 @@ type DropInOptions struct {
 	// ImpersonatorID is set.
 	ImpersonatorKey string
 	// ImpersonatorID returns the id in any other value of ImpersonatorKey, such as a signed token. It
-	// is not called for a zero value, nor for the value of a running impersonation. An error or a
-	// panic fails the save. So does "", if the save passes the session to another user.
+	// is not called for a zero value, nor again during an impersonation or after the return. An error
+	// or a panic fails the save. So does "", if the save passes the session to another user.
 	ImpersonatorID func(value any) (string, error)
 	// LabelKey names a string, such as an email, by which the console shows and finds the user. It is
 	// read when a login is saved.

@@ -14,7 +14,7 @@ import (
 )
 
 var errForeignImpersonator = errors.New("cloakroom: the value of ImpersonatorKey must name the user " +
-	"who was logged in when the request began")
+	"who was logged in when the request began, and be set no later than the save that replaces him")
 
 // identify returns whose session has these fields, and as whom he acts, if anybody.
 func (r *dropInRequest[K]) identify(fields Fields) (owner, actingAs string, err error) {
@@ -45,7 +45,7 @@ func (r *dropInRequest[K]) impersonatorOf(fields Fields) (string, error) {
 		return "", err
 	}
 	if d.options.ImpersonatorID != nil {
-		return r.convertImpersonator(fields[key], value)
+		return r.convertImpersonator(fields, value)
 	}
 	user, _ := d.valueOf(fields, d.options.UserKey)
 	if d.options.UserID != nil && reflect.TypeOf(value) == reflect.TypeOf(user) {
@@ -54,19 +54,22 @@ func (r *dropInRequest[K]) impersonatorOf(fields Fields) (string, error) {
 	return exactUserID(value, fields[key])
 }
 
-// convertImpersonator asks ImpersonatorID whom the value of a field names. A running impersonation
-// keeps its owner without that, since a token that has expired must not make it the customer's login.
-func (r *dropInRequest[K]) convertImpersonator(field string, value any) (id string, err error) {
+// convertImpersonator asks ImpersonatorID whom the value of ImpersonatorKey names. A value that the
+// session already has is converted only to begin an impersonation. So a token that has expired neither
+// makes a running one the customer's login, nor fails the saves of an owner who has returned.
+func (r *dropInRequest[K]) convertImpersonator(fields Fields, value any) (id string, err error) {
 	d := r.store
 	key := d.options.ImpersonatorKey
 	if reflect.ValueOf(value).IsZero() {
 		return "", nil
 	}
-	running := r.find(func(session *storedSession) bool {
-		return session.isImpersonated() && d.isSameValue(key, session.fields[key], field)
+	user, _ := d.UserOf(fields)
+	holder := r.find(func(session *storedSession) bool {
+		keepsOwner := session.isImpersonated() || session.user == user
+		return keepsOwner && d.isSameValue(key, session.fields[key], fields[key])
 	})
-	if running != nil {
-		return running.user, nil
+	if holder != nil {
+		return holder.user, nil
 	}
 	defer func() {
 		if cause := recover(); cause != nil {

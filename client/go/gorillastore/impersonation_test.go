@@ -161,6 +161,32 @@ func TestImpersonationByAFunctionStaysHisAfterItsTokenHasExpired(t *testing.T) {
 	}
 }
 
+// The application has left the token in the session, which must not fail each of Sam's later saves.
+func TestExpiredTokenInHisOwnSessionFailsOnlyASwitch(t *testing.T) {
+	expired := false
+	o := startOffice(t).withTokens(&expired)
+	cookie := open(o.Store, "").become("sam", nil)
+	for _, user := range []string{"ana", "sam"} {
+		cookie = open(o.Store, cookie).become(user, "token:sam")
+	}
+	expired = true
+	o.check(open(o.Store, cookie).save("cart", 4), "sam by token:sam, sam:")
+	if open(o.Store, cookie).become("ana", "token:sam") != "" {
+		t.Error("the switch has no error")
+	}
+	o.check(cookie, "sam by token:sam, sam:")
+}
+
+func TestKeyAfterTheCustomersLoginIsRefusedWithItsCause(t *testing.T) {
+	o := startOffice(t).withTokens(new(false))
+	v := open(o.Store, open(o.Store, "").become("sam", nil))
+	v.become("ana", nil)
+	v.Values["by"] = "token:sam"
+	if err := v.Save(v.r, httptest.NewRecorder()); !strings.Contains(fmt.Sprint(err), "no later than the save") {
+		t.Errorf("the error is %v", err)
+	}
+}
+
 func TestFunctionThatDoesNotNameTheSessionsUserFailsTheSave(t *testing.T) {
 	o := startOffice(t).withTokens(new(false))
 	cookie := open(o.Store, "").become("sam", nil)
