@@ -4,7 +4,7 @@ import json
 
 from laravel_impersonation_test import CHECKS_HASH
 from laravel_remember_test import WHO, RememberCase
-from pages import Browser, details, owners, refusing, restarted
+from pages import NAMESPACE, Browser, details, owners, refusing, restarted
 
 ELOQUENT = """
 class User extends Illuminate\\Foundation\\Auth\\User {
@@ -108,6 +108,24 @@ class EndedLogins(RememberCase):
     def test_delete_that_is_undone_ends_nothing(self) -> None:
         for undo in ("DB::rollBack();", "User::withTrashed()->restore(); DB::commit();"):
             self.assertEqual(self.operate(f"DB::beginTransaction(); {DELETE} {undo} {COUNT}"), 1)
+
+    def test_ended_cookie_cannot_stand_in_for_a_user_who_is_gone(self) -> None:
+        self.operate("User::create(['id' => 'bob', 'password' => 'x']);")
+        self.page("Auth::loginUsingId('bob');", thief := Browser(self.app))
+        thief.other_cookies.update(self.browser.other_cookies)
+        self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
+        self.operate("User::where('id', 'bob')->delete();")
+        self.assertIsNone(self.page("return Auth::user()?->id;", thief))
+
+    def test_employees_cookie_takes_him_back_if_the_customer_is_deleted(self) -> None:
+        self.operate("User::create(['id' => 'bob', 'password' => 'x']);")
+        self.page("session(['impersonated_by' => 'ana']); Auth::loginUsingId('bob');")
+        self.page("Auth::user()->delete();")
+        seen = self.page("""app('log')->listen(function ($line) use (&$warning) {
+            $warning = $line->message; }); return [Auth::id(), $warning];""")
+        self.assertEqual((seen, details(self.place, "ana")), (["ana", None], []))
+        self.assertIn(("ana", ""), owners(self.place))
+        self.assertEqual(self.remembered(self.browser), "ana")
 
     def test_provider_that_admits_deleted_users_keeps_them_logged_in(self) -> None:
         boot = """class All extends Illuminate\\Auth\\EloquentUserProvider {

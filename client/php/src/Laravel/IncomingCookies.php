@@ -35,7 +35,7 @@ final class IncomingCookies
     ) {
     }
 
-    /** Prepares a cookie for its guard, which has found no user in the session. */
+    /** Prepares a cookie for its guard, which will try it unless it can load the session's user. */
     public function beforeRecall(string $name): void
     {
         $cookie = $this->received[$name] ?? null;

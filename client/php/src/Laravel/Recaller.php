@@ -60,6 +60,12 @@ final class Recaller
         return array_filter($cookies);
     }
 
+    /** Returns the request's cookie with this name. */
+    public static function receivedAs(string $name): ?self
+    {
+        return self::parse($name, request()->cookies->all()[$name] ?? null, queued: null);
+    }
+
     /** @return array<string, ?self> the response's cookies by name, with null for one that it deletes */
     public static function queued(): array
     {

@@ -217,19 +217,19 @@ final class Store extends \Illuminate\Session\Store
         return $state->nextId ?? $this->id;
     }
 
-    /** Gets a session value. A guard that does not find its key tries its "remember me" cookie next. */
+    /** Gets a session value. A guard that finds no key, or not the key's user, tries its "remember me" cookie next. */
     public function get($key, $default = null): mixed
     {
         $key = SessionKeys::nameOf($key);
         $state = $this->requestState();
         if ($key === '_token') {
             $this->expose();
-        } elseif ($state && is_string($key) && !isset($this->attributes[$key]) && str_starts_with($key, 'login_')) {
+        } elseif ($state && is_string($key) && str_starts_with($key, 'login_')) {
             $recaller = 'remember_' . substr($key, strlen('login_'));
-            if ($this->guards->isVacated($key, $this->attributes)) {
+            if (!isset($this->attributes[$key]) && $this->guards->isVacated($key, $this->attributes)) {
                 // A login with the employee's cookie would make lab404's plugin forget the impersonation.
                 request()->cookies->remove($recaller);
-            } elseif (request()->cookies->has($recaller)) {
+            } elseif (Recaller::receivedAs($recaller)?->isLoggedIn($this->attributes) === false) {
                 $state->links()->incoming->beforeRecall($recaller);
             }
         }
