@@ -70,6 +70,28 @@ class AccountTest < Minitest::Test
     assert_equal [0, ["user deactivated"]], outcome
   end
 
+  def test_user_whom_the_application_has_suspended_can_still_be_deactivated
+    @member.update!(suspended_until: 1.hour.from_now)
+    @member.update!(failed_attempts: 1)
+    assert_equal [1, []], outcome
+    @member.update!(closed_at: Time.now)
+    assert_equal [0, ["user deactivated"]], outcome
+  end
+
+  def test_touch_can_deactivate
+    @member.touch(:remember_created_at)
+    assert_equal [1, []], outcome
+    @member.touch(:closed_at)
+    assert_equal [0, ["user deactivated"]], outcome
+  end
+
+  def test_touch_does_not_repeat_an_earlier_password_change
+    @member.update!(password: "a new one")
+    tablet = advance(1) && device.log_in(Member.find(@member.id))
+    @member.increment!(:failed_attempts, touch: :reset_password_sent_at)
+    assert member?(tablet)
+  end
+
   def test_ordinary_save_costs_no_query_and_no_command
     @member.update!(admin: @admin)
     inactive = Member.create!(email: "inactive.#{name}@example.org", closed_at: Time.now)

@@ -11,11 +11,14 @@ module Cloakroom
       private_constant :PASSWORD, :NO_DATABASE
 
       # Returns the change that +record+ has just saved, or nil for an ordinary save.
-      def self.of_update(record)
-        old_values = record.saved_changes.transform_values(&:first)
+      def self.of_update(record, changes = record.saved_changes)
+        old_values = changes.transform_values(&:first)
         effects = new(record, old_values, []).effects if old_values.any?
         new(record, old_values, effects) if effects&.any?
       end
+
+      # A touch writes only times. After <tt>increment!(touch: true)</tt>, +saved_changes+ are those of an earlier save.
+      def self.of_touch(record) = of_update(record, record.saved_changes.select { |_, (_, new)| new.acts_like?(:time) })
 
       # +effects+ are any of :deleted, :deactivated and :new_salt.
       def initialize(record, old_values, effects)
@@ -67,7 +70,12 @@ module Cloakroom
       def admitted?(record, values = {})
         lifted = @old_values.select { |name, _| @record[name].try(:future?) }
         lifted["locked_at"] = nil if record.try(:unlock_strategy_enabled?, :time)
-        copy(record, values.merge(lifted)).active_for_authentication?
+        other = copy(record, values.merge(lifted))
+        return true if other.active_for_authentication?
+
+        # An earlier write may have set a time limit too.
+        passed = other.attributes.select { |_, value| value.try(:future?) }.transform_values { 1.day.ago }
+        passed.any? && copy(other, passed).active_for_authentication?
       end
 
       # With the column +remember_token+, a remember cookie outlasts the salt.

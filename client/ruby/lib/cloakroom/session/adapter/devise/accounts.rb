@@ -8,12 +8,15 @@ module Cloakroom
       module Callbacks
         def self.included(model)
           model.after_update :cloakroom_updated
+          model.after_touch :cloakroom_touched
           model.after_destroy :cloakroom_destroyed
         end
 
         private
 
         def cloakroom_updated = DeviseAccounts.changed(self) { AccountChange.of_update(self) }
+
+        def cloakroom_touched = DeviseAccounts.changed(self) { AccountChange.of_touch(self) }
 
         def cloakroom_destroyed = DeviseAccounts.changed(self) { AccountChange.new(self, {}, [:deleted]) }
       end
