@@ -580,8 +580,8 @@ Result<JobId> NodeRequests::Failover(NodeId node) {
     if (each.wanted == wanted) *asked = true;
     if (!*asked || each.wanted == wanted || each.primary == kNoNode) return std::nullopt;
     return Fail(Code::kUnavailable,
-                "the node did not catch up in time, or not all nodes can connect to it, so another "
-                "node is the primary");
+                "the node has not taken over: it is down, did not catch up in time, or not all "
+                "nodes can connect to it. See CLUSTER STATUS");
   };
   return Begin({.change = change, .outcome = outcome});
 }

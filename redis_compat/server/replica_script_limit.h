@@ -1,6 +1,9 @@
 #pragma once
 
+#include <cstdint>
+
 #include "redis_compat/server/server_parts.h"
+#include "store/cluster/topology/topology.h"
 
 namespace cloakroom {
 
@@ -20,7 +23,8 @@ class ReplicaScriptLimit {
 
  private:
   void CloseListeners();
-  [[nodiscard]] bool RoutesAreOutdated() const;
+  [[nodiscard]] bool IsNeeded(bool is_slow, int64_t run_us) const;
+  [[nodiscard]] bool RoutesAreOutdated(const Topology& newest) const;
 
   ServerParts& parts_;
   // Whether CloseListeners() has already run for the current script.

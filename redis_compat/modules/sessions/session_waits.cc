@@ -53,6 +53,11 @@ TimeMs OwnerUnreachableMs(const CommandContext& ctx, std::optional<uint32_t> slo
   return longest_ms;
 }
 
+/// No command waits for a move that has already timed out towards a dead shard.
+TimeMs PatienceFor(const CommandContext& ctx, const CrossShardLogins::Move& move) {
+  return move.is_overdue && OwnerUnreachableMs(ctx, move.slot) >= kOtherShardMs ? 0 : kOtherShardMs;
+}
+
 }  // namespace
 
 Result<void> AwaitOtherShard(CommandContext& ctx, TimeMs limit_ms) {
@@ -73,12 +78,9 @@ Result<void> AwaitCurrentTopology(CommandContext& ctx, std::string_view ns) {
 Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::string_view user) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins == nullptr) return true;
-  const bool is_outgoing = logins->IsOutgoing(ns, user, ctx.client.id);
-  TRY(const bool may_wait, is_outgoing ? MayWaitUpTo(ctx, kOtherShardMs) : false);
-  const auto is_dead = [&ctx](uint32_t slot) {
-    return OwnerUnreachableMs(ctx, slot) >= kOtherShardMs;
-  };
-  if (may_wait && !logins->IsStranded(ns, user, is_dead)) {
+  const auto move = logins->IsOutgoing(ns, user, ctx.client.id);
+  TRY(const bool may_wait, move ? MayWaitUpTo(ctx, PatienceFor(ctx, *move)) : false);
+  if (may_wait) {
     // Delay new session moves for longer on each retry, until the moves in progress have time to
     // finish.
     TimeMs waited_ms = ctx.shard.steady() - ctx.client.wait.Progress<Wait::Call>().since_ms;
@@ -92,15 +94,16 @@ Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::stri
   if (ctx.client.origin.is_forwarded && !ctx.client.multi.in_exec &&
       ctx.server.cluster->takes_over_slots())
     TRY_VOID(AwaitOtherShard(ctx, kNewOwnerWaitMs));
-  return !is_outgoing;
+  return !move;
 }
 
 Result<bool> AwaitDepartures(CommandContext& ctx, StringSpan tokens) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins == nullptr || logins->idle()) return true;
   for (const std::string_view token : tokens) {
-    if (!logins->IsOutgoing(KeyOfToken(token), ctx.client.id)) continue;
-    TRY_VOID(AwaitOtherShard(ctx, kOtherShardMs));
+    const auto move = logins->IsOutgoing(KeyOfToken(token), ctx.client.id);
+    if (!move) continue;
+    TRY_VOID(AwaitOtherShard(ctx, PatienceFor(ctx, *move)));
     return false;
   }
   return true;
@@ -176,8 +179,8 @@ Result<void> AwaitOpenSlot(CommandContext& ctx, const SessionKey& key) {
 Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key) {
   constexpr TimeMs kWaitMaxMs = 250;
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
-  if (logins != nullptr && logins->IsOutgoing(key, ctx.client.id))
-    TRY_VOID(AwaitOtherShard(ctx, kWaitMaxMs));
+  if (const auto move = logins == nullptr ? std::nullopt : logins->IsOutgoing(key, ctx.client.id))
+    TRY_VOID(AwaitOtherShard(ctx, std::min(kWaitMaxMs, PatienceFor(ctx, *move))));
   return SessionIsMigrating();
 }
 

@@ -463,24 +463,20 @@ void CrossShardLogins::Undo(Job& job) {
   job.stage = Stage::kOver;
 }
 
-bool CrossShardLogins::IsOutgoing(std::string_view ns, std::string_view user, uint64_t client) {
+std::optional<CrossShardLogins::Move> CrossShardLogins::IsOutgoing(std::string_view ns,
+                                                                   std::string_view user,
+                                                                   uint64_t client) {
   // The scan for parked sessions may not have reached this user's sessions yet.
   if (cursor_ && !user.empty())
     for (const SessionKey& key : rpc_.sessions().departing())
       if (rpc_.sessions().Find(key, shard_.now()).view.user == user) IsParked(key);
-  return AwaitOldestParked(client, [&](const Job& job) { return job.IsOf(ns, user); });
-}
-
-bool CrossShardLogins::IsStranded(std::string_view ns, std::string_view user,
-                                  FunctionRef<bool(uint32_t)> is_dead) const {
-  return std::ranges::any_of(jobs_, [&](const auto& each) {
-    const Job& job = each.second;
-    return job.is_parked() && job.IsOf(ns, user) && job.until_us <= rpc_.NowUs() &&
-           is_dead(job.outgoing.next.slot());
+  return AwaitOldestParked(client, [&](const Job& job) {
+    return (ns.empty() || job.request.ns == ns) && (user.empty() || job.user() == user);
   });
 }
 
-bool CrossShardLogins::IsOutgoing(const SessionKey& token, uint64_t client) {
+std::optional<CrossShardLogins::Move> CrossShardLogins::IsOutgoing(const SessionKey& token,
+                                                                   uint64_t client) {
   const bool is_parked = IsParked(token);
   const SessionKey key = rpc_.sessions().Find(token, shard_.now()).key;
   return AwaitOldestParked(client, [&](const Job& job) {
@@ -512,13 +508,14 @@ std::optional<bool> CrossShardLogins::HasArrived(const SessionKey& key, bool ask
 // Makes the client wait for only the oldest matching session move. Moves pile up while a shard is
 // unreachable. A client that waited for all would be woken by every timeout, and would delay the
 // moves to healthy shards each time.
-bool CrossShardLogins::AwaitOldestParked(uint64_t client, FunctionRef<bool(const Job&)> matches) {
+std::optional<CrossShardLogins::Move> CrossShardLogins::AwaitOldestParked(
+    uint64_t client, FunctionRef<bool(const Job&)> matches) {
   for (auto& [number, job] : jobs_) {
     if (!job.is_parked() || !matches(job)) continue;
     if (client != 0) job.waiters.insert(client);
-    return true;
+    return Move{job.outgoing.next.slot(), job.until_us <= rpc_.NowUs()};
   }
-  return false;
+  return std::nullopt;
 }
 
 bool CrossShardLogins::IsAboutToLogIn(std::string_view ns, std::string_view user) const {

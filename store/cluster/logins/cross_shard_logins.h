@@ -104,19 +104,22 @@ class CrossShardLogins {
   // Sessions in transit. Empty names match all, as in SessionTransits.
 
   [[nodiscard]] SessionTransits& transits() { return transits_; }
+  /// The move of a parked session.
+  struct Move {
+    uint32_t slot;    // of the destination
+    bool is_overdue;  // its own client has stopped waiting
+  };
   /// Whether a session of `user`, or one logging in as `user`, is parked here. Another shard may
   /// have it too, so counting or ending sessions must wait. The oldest such job wakes `client`.
-  [[nodiscard]] bool IsOutgoing(std::string_view ns, std::string_view user, uint64_t client = 0);
-  /// Whether such a session is parked past its deadline, on its way to a slot that `is_dead`.
-  [[nodiscard]] bool IsStranded(std::string_view ns, std::string_view user,
-                                FunctionRef<bool(uint32_t slot)> is_dead) const;
+  [[nodiscard]] std::optional<Move> IsOutgoing(std::string_view ns, std::string_view user,
+                                               uint64_t client = 0);
   /// Whether the session at `key` is parked and its destination has confirmed its arrival.
   ///   asks     whether to query the destination again
   ///   returns  no value: the answer wakes `client`
   [[nodiscard]] std::optional<bool> HasArrived(const SessionKey& key, bool asks, uint64_t client);
   /// Whether the session of `token` is parked. A user's session that has ended here still counts
   /// until the destination has ended its copy.
-  [[nodiscard]] bool IsOutgoing(const SessionKey& token, uint64_t client);
+  [[nodiscard]] std::optional<Move> IsOutgoing(const SessionKey& token, uint64_t client);
   /// Whether `token` points to a parked session. Starts to withdraw one left by another node.
   bool IsParked(const SessionKey& token);
   /// Whether an anonymous session's login has passed the session limit but is not parked yet.
@@ -153,10 +156,6 @@ class CrossShardLogins {
     uint64_t topology = 0;  // the topology version in the last LoginAnswer
 
     [[nodiscard]] std::string_view user() const { return owner.empty() ? request.user : owner; }
-    /// An empty name matches all.
-    [[nodiscard]] bool IsOf(std::string_view its_ns, std::string_view its_user) const {
-      return (its_ns.empty() || request.ns == its_ns) && (its_user.empty() || user() == its_user);
-    }
     [[nodiscard]] bool is_parked() const {
       return stage == Stage::kArrives || stage == Stage::kRefuses;
     }
@@ -174,7 +173,8 @@ class CrossShardLogins {
     uint64_t topology = 0;
   };
   [[nodiscard]] static std::string NameOf(std::string_view token, std::string_view user);
-  [[nodiscard]] bool AwaitOldestParked(uint64_t client, FunctionRef<bool(const Job&)> matches);
+  [[nodiscard]] std::optional<Move> AwaitOldestParked(uint64_t client,
+                                                      FunctionRef<bool(const Job&)> matches);
   void PutAway();
   using OnAnswer = std::function<void(const LoginAnswer& answer)>;
   Job& AddJob(Stage stage, Request request);

@@ -46,6 +46,7 @@ bool Departure::AwaitsSuccessor() const {
   const Topology& topology = *member.topology();
   const TopologyShard* const shard = topology.ShardWith(member.node());
   if (shard == nullptr) return false;
+  if (shard->wanted != kNoNode) return true;  // see SuccessorWait
   const auto since_contact_ms = [&member](NodeId node) { return member.SinceContactMs(node); };
   // The connections to a stopped process close at once, long before its last contact is old.
   const std::vector<NodeLinks::Link> links = parts_.links.links();

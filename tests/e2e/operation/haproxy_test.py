@@ -207,6 +207,18 @@ class Proxy(TlsCase, ClusterCase):
             time.sleep(BUSY_S)  # the length of the pause
 
     @slow
+    def test_haproxy_keeps_the_connections_of_a_primary_that_pauses_as_it_returns(self) -> None:
+        nodes = self.set_up()
+        old = primary_of(nodes)
+        new = next(node for node in nodes if node is not old)
+        with self.keeping_connections(old):
+            old.manage("failover", f"{new.host}:{new.port}")
+            self.await_targets(new)
+            old.call("CLUSTER", "FAILOVER")
+            with frozen(old):
+                time.sleep(BUSY_S)  # the length of the pause
+
+    @slow
     def test_haproxy_routes_to_replicas_when_it_finds_no_primary(self) -> None:
         nodes = self.set_up()
         hidden = nodes[2]

@@ -321,18 +321,19 @@ class BusyNodes {
         const std::string id = name + "-anonymous-session";
         std::vector<Words> pipeline;
         for (int i = 0; i < 4; ++i)
-          pipeline.insert(pipeline.end(), {{"SET", name + std::to_string(i), "1"},
-                                           {"RENAME", name + std::to_string(i), "k"},
-                                           {"SESSION.PUT", "safe", id + std::to_string(i), ""},
+          pipeline.insert(pipeline.end(), {{"SESSION.PUT", "safe", id + std::to_string(i), ""},
                                            {"SESSION.ROTATE", id + std::to_string(i), "USER", "k"},
-                                           {"SESSION.STATS", "safe"}});
+                                           {"SESSION.DESTROY", id + std::to_string(i)},
+                                           {"SESSION.STATS", "safe"},
+                                           {"SET", name + std::to_string(i), "1"},
+                                           {"RENAME", name + std::to_string(i), "k"}});
         RespClient client(world_);
         client.patience_ms = 60'000;
         client.GoTo(*host);
         const int64_t sent_ms = world_.now_ms();
         const std::vector<RespValue> replies = client.AskAll(pipeline);
         if (!replies[0].ok() || replies[1].ok())
-          world_.Problem("a rename gets '{}' and '{}'", replies[0].text, replies[1].text);
+          world_.Problem("a login gets '{}' and '{}'", replies[0].text, replies[1].text);
         if (world_.now_ms() - sent_ms > 7000)
           world_.Problem("a pipeline towards a dead shard takes {} ms", world_.now_ms() - sent_ms);
       });
