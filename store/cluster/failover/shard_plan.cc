@@ -115,8 +115,12 @@ bool Reprieve(Topology& next, SinceContact since_contact_ms) {
     for (TopologyShard& shard : next.shards)
       if (shard.primary != kNoNode && std::exchange(shard.leaves, false)) return true;
   const size_t replicas = ShardRules::Of(next).replication_factor();
+  // A shard without weight takes no slots, but keeps its own if no other could be left instead.
+  const bool needs_weight = std::ranges::any_of(next.shards, [&](const TopologyShard& shard) {
+    return shard.weight > 0 && HasSlots(next, shard.id);
+  });
   const bool is_stuck = std::ranges::none_of(next.shards, [&](const TopologyShard& shard) {
-    return !shard.leaves &&
+    return !shard.leaves && (shard.weight > 0 || !needs_weight) &&
            (IsUsed(next, shard.id) || NodesOf(next, shard, since_contact_ms) >= replicas);
   });
   if (!is_stuck) return false;
