@@ -94,6 +94,17 @@ TEST_F(ShardPlanTest, AShardStaysIfNoOtherCanTakeItsSlots) {
   EXPECT_FALSE(topology.shards[0].leaves);
 }
 
+// Shard 1 gets slots only once it has three replicas, so it would wait for the nodes of shard 2.
+TEST_F(ShardPlanTest, AnOutgoingShardStaysIfTheOthersAreDrainedOrEmpty) {
+  cluster.Grow("def");
+  topology.slots = {{0, 0, 0}, {1, kSlotCount - 1, 2}};
+  topology.shards[0].weight = 0;
+  topology.shards[2].leaves = true;
+  topology.settings = ShardRules::SettingsOf(2, 0);
+  ASSERT_EQ(Shards(), 2U);
+  EXPECT_NE(topology.FindShard(2), nullptr);
+}
+
 TEST_F(ShardPlanTest, ADeadShardWithoutSlotsEndsWhenItsNodeIsForgotten) {
   cluster.slots_move = false;
   cluster.Grow("de");
