@@ -63,9 +63,12 @@ def _parts(view: object, method: str) -> list[object]:
     return [view, view_class, getattr(view_class, name, None), *dispatchers]
 
 
+def is_marked(part: object) -> bool:
+    return getattr(part, _MARK, False) is True
+
+
 def activity_of(view: object, method: str) -> Activity:
-    is_marked = any(getattr(each, _MARK, False) is True for each in _parts(view, method))
-    return PASSIVE if is_marked else ORDINARY
+    return PASSIVE if any(map(is_marked, _parts(view, method))) else ORDINARY
 
 
 def held_functions(holders: Iterable[object], *, in_objects: bool) -> Iterator[FunctionType]:

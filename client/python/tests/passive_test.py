@@ -428,6 +428,27 @@ class AsgiTest(ClockCase, unittest.IsolatedAsyncioTestCase):
                 await self.get(url)
             self.assertRegex(*said, f"passive.* key '{url[1:]}', so")
 
+    async def test_mark_on_a_dependency_gets_a_warning(self):
+        class Poll:
+            @cloakroom.asgi.passive
+            def __call__(self):
+                pass
+
+        marked = fastapi.Depends(cloakroom.asgi.passive(lambda: None))
+        router = fastapi.APIRouter()
+        router.get("/included")(lambda: None)
+        self.app.include_router(router, dependencies=[marked])
+        self.app.get("/direct")(lambda _=marked: None)
+        self.app.get("/nested", dependencies=[fastapi.Depends(lambda _=marked: None)])(lambda: None)
+        self.app.get("/object", dependencies=[fastapi.Depends(Poll())])(lambda: None)
+        self.app.get("/both", dependencies=[marked])(cloakroom.asgi.passive(lambda: None))
+        self.app.get("/unmarked", dependencies=[fastapi.Depends(lambda: None)])(lambda: None)
+        for url in ("/included", "/direct", "/nested", "/object", "/both", "/unmarked"):
+            with self.subTest(url), warnings() as said:
+                await self.get(url)
+                self.assertEqual(["no effect on the dependency" in text for text in said],
+                                 [] if url in ("/both", "/unmarked") else [True])
+
     async def test_failing_endpoint_extends_the_session_too(self):
         self.app.get("/fail")(lambda: 1 / 0)
         self.advance(600)

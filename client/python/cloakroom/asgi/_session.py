@@ -4,7 +4,6 @@ import asyncio
 import functools
 from typing import Any
 
-from .._activity import visible_activity_of
 from .._calls import AsyncCloakroom
 from .._codec import Data
 from .._core import RequestSession
@@ -13,6 +12,7 @@ from .._impersonation import WatchesImpersonator
 from .._store import is_profile_of
 from .._wire import Plan, T
 from ..core import AsyncSession, AsyncSessions, Cookie
+from ._passive import activity_in
 from ._sockets import Scope
 
 # The session key in which Starlette's guides store the logged-in user. The store reads the user
@@ -94,7 +94,7 @@ class Session(AsyncSession, WatchesImpersonator, dict[str, Any]):
 
     def _decide(self) -> None:
         if (scope := self._undecided_scope) is not None:
-            self._core.decide(visible_activity_of(scope.get("endpoint"), scope.get("method", "")))
+            self._core.decide(activity_in(scope))
             self._undecided_scope = None
 
     async def _extend(self) -> None:
