@@ -4,6 +4,7 @@ const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { DropInStore } = require('cloakroom-session');
+const { connect } = require('./server');
 const { call, put, site, user } = require('./site');
 
 const options = { Store: DropInStore, user, warn() {} };
@@ -42,4 +43,28 @@ test('Fastify: a revoked login gets status 403 and no cookie', async (t) => {
   t.after(() => app.close());
   const { status, headers } = await fetch(url);
   assert.deepEqual([status, headers.get('set-cookie')], [403, null]);
+});
+
+test("Fastify: Passport's refused login leaves no device of the previous user", async (t) => {
+  const client = await connect(t);
+  const store = new DropInStore({ client, namespace: 'shop', user: (data) => data.passport });
+  await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', '1', 'on-limit', 'reject']);
+  const passport = new (require('@fastify/passport').Authenticator)();
+  passport.registerUserSerializer(async (id) => id);
+  const app = require('fastify')().register(require('@fastify/cookie')).register(
+    require('@fastify/session'), { store, secret: 's'.repeat(32), cookie: { secure: false } });
+  app.get('/', async (request) => request.session.passport ?? '');
+  app.register(passport.initialize()).post('/:id', async (request) => {
+    await request.logIn(request.params.id);
+    if (request.query.retry) await request.session.save().catch(() => store.endAllDevices('ana'));
+    return '';
+  });
+  const post = (url, cookies) => app.inject({ method: 'POST', url, cookies });
+  const jar = ({ cookies }) => Object.fromEntries(cookies.map(({ name, value }) => [name, value]));
+  await post('/ana');
+  const refused = await post('/ana', jar(await post('/sam')));
+  assert.deepEqual([refused.statusCode, await store.devices('sam')], [403, []]);
+  const retried = await post('/ana?retry=1', jar(await post('/sam')));
+  const page = await app.inject({ url: '/', cookies: jar(retried) });
+  assert.deepEqual([page.body, await store.devices('sam')], ['ana', []]);
 });

@@ -21,9 +21,9 @@ const { droppedLogin } = require('../core/auth-age');
 const { ACTING_AS, ifChanged, metaOption } = require('../core/meta');
 const { Reason } = require('../core/reasons');
 const { invariant } = require('../invariant');
-const { hasCode } = require('../link');
+const { hasCode, isRefusedLogin } = require('../link');
 const { metaOfLogin, ownerOf } = require('./owner');
-const { changesTo, emptyRead, overwriteWith, userOption } = require('./records');
+const { METADATA, changesTo, emptyRead, overwriteWith, userOption } = require('./records');
 
 /** @import { Fields } from '../core/fields' */
 /** @import { Identity } from '../core/impersonator' */
@@ -125,6 +125,25 @@ async function saveSession(request, id, read, write) {
   if (!handle) return dropRefused(kind, save);
   if (user && setsUser(kind, save)) await request.explainLeft(user);
   return snapshotAfter(kind, save, handle);
+}
+
+/**
+ * Saves a session of @fastify/session, which sets no cookie after a failed save. So if a login is
+ * refused after `regenerate`, no browser has the login that the new generation has kept, as it does
+ * in @fastify/passport. That login ends, but the generation stays, so the request can try again.
+ * @type {typeof saveSession}
+ */
+async function saveGeneration(request, id, read, write) {
+  try {
+    return await saveSession(request, id, read, write);
+  } catch (error) {
+    if (isRefusedLogin(error) && read?.isNew && read.user && !write.restarts) {
+      const session = { cookie: write.session.cookie, [METADATA]: write.session[METADATA] };
+      const fields = request.records.encode(session, id);
+      await saveSession(request, id, read, { ...write, session, fields });
+    }
+    throw error;
+  }
 }
 
 /**
@@ -323,4 +342,4 @@ function snapshotAfter(kind, save, handle) {
   });
 }
 
-module.exports = { saveSession };
+module.exports = { saveGeneration, saveSession };

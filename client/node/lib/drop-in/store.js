@@ -25,7 +25,7 @@ const { delayLogin, watchPassport } = require('./owner');
 const { checkPassive, isUnchanged, onFastifySession, withholdCookie } = require('./passive');
 const { METADATA, Records, emptyRead, generationOf, keyOf } = require('./records');
 const { PassportLogin } = require('./request-state');
-const { saveSession } = require('./save');
+const { saveGeneration, saveSession } = require('./save');
 const { Tracker, reqOf } = require('./tracker');
 
 /** @import * as api from '../../index' */
@@ -142,7 +142,7 @@ class DropInStore extends Store {
       let read = known;
       const isKnown = await this.#hasGeneration(known, expected);
       if (!isKnown) read = await this.#requireGeneration(id, expected);
-      const saved = await saveSession(request, id, read, write);
+      const saved = await saveGeneration(request, id, read, write);
       if (saved) return saved;
       if (write.restarts) throw endedOrReplaced();
       // The save was dropped. That is no error if the generation lives on, as after a logout that
