@@ -125,15 +125,23 @@ class Laravel(LaravelCase):
         self.page(self.REMEMBER + "session()->flash('note', 'hi');")
 
     def test_mark_works_wherever_the_middleware_is_listed(self) -> None:
-        before = self.listed()["deadline"]
+        before = self.listed()["seen"]
         start = "$kernel->pushMiddleware"
         for boot in (f"$web[] = {PASSIVE};",
                      f"$app['router']->aliasMiddleware('calm', {PASSIVE}); $web[] = 'calm';",
                      f"$app['router']->middlewareGroup('polls', [{PASSIVE}]); $web[] = 'polls';",
                      f"array_map({start}(...), $web); $web = [{PASSIVE}];"):
             self.assertEqual(self.page("return Auth::id();", boot=boot + CSRF), "ana")
-            self.assertEqual((self.browser.header("Set-Cookie"), self.listed()["deadline"]),
+            self.assertEqual((self.browser.header("Set-Cookie"), self.listed()["seen"]),
                              (None, before), boot)
+
+    def test_route_default_is_a_mark(self) -> None:
+        before = self.listed()["seen"]
+        for value in ("true", "false"):
+            boot = f"""$app['router']->get('/poll', fn () => [Auth::id()])->middleware('web')
+                ->defaults('_passive', {value});"""
+            self.assertEqual(self.browser.get("/poll", **self.words("", boot=boot)), ["ana"])
+            self.assertEqual(self.listed()["seen"] == before, value == "true")
 
     def test_mark_after_the_start_gets_a_warning(self) -> None:
         with warnings(self.app) as lines:
@@ -152,10 +160,10 @@ class Laravel(LaravelCase):
     def test_bookkeeping_is_not_saved(self) -> None:
         boot = f"""{CSRF} $web[] = Illuminate\\Session\\Middleware\\AuthenticateSession::class;
             $web[] = {PASSIVE};"""
-        before = self.listed()["deadline"]
+        before = self.listed()["seen"]
         for _ in range(2):
             self.page("redirect()->guest('/login');", boot=boot)
-        self.assertEqual((self.listed()["deadline"], self.page("return session('note');")),
+        self.assertEqual((self.listed()["seen"], self.page("return session('note');")),
                          (before, "hi"))
 
     def test_remember_cookie_is_neither_used_nor_lost(self) -> None:

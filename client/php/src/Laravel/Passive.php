@@ -13,7 +13,7 @@ use Symfony\Component\HttpKernel\Exception\HttpException;
 /** The middleware that marks a route as passive. Its place in the route's list does not matter. */
 final class Passive
 {
-    /** Global middleware can set this request attribute to `true`, to mark only some requests of a route. */
+    /** A route default, or a request attribute that global middleware sets to mark only some requests of a route. */
     public const ATTRIBUTE = '_passive';
 
     public function handle(Request $request, \Closure $next): mixed
@@ -34,6 +34,9 @@ final class Passive
             $route = $request->route() ?? $router->getRoutes()->match($request);
         } catch (HttpException) {
             return false;
+        }
+        if ($route->defaults[self::ATTRIBUTE] ?? false) {
+            return true;
         }
         // Gathering creates the controller, whose constructor may need the session that global middleware starts.
         $names = $request->route() === null ? $route->middleware() : $route->gatherMiddleware();
