@@ -164,6 +164,13 @@ class OwnImpersonationTest < Minitest::Test
       session[:impersonated_by] && sign_in(model.find(session.delete(:impersonated_by)))
     end
   end
+
+  def test_key_that_is_assigned_before_the_customers_logout_stays
+    enter(@laptop, :user, User.create!(email: "first.#{name}@example.org", password: "for tests"))
+    customer = @customer
+    @laptop.run { (session[:impersonated_by] = current_user.id) && sign_out(:user) && sign_in(customer) }
+    assert_equal [customer.id, [customer.id.to_s]], [who, acting_as]
+  end
 end
 
 # A site's own code that logs the employee out of all scopes before it writes the key.
@@ -200,6 +207,22 @@ class SignedImpersonationTest < OwnImpersonationTest
       sign_out(:user) if model != User
       session[:support]&.delete(:token)&.then { |token| sign_in(model.find(VERIFIER.verify(token))) }
     end
+  end
+
+  def test_next_customer_needs_no_new_token
+    second = User.create!(email: "second.#{name}@example.org", password: "for tests")
+    enter
+    @laptop.run { current_user && sign_out(:user) && sign_in(second) }
+    assert_equal [second.id, [second.id.to_s], []], [who, acting_as, acting_as(second.id)]
+    assert_equal @user.id, who(@laptop.restart)
+  end
+
+  def test_password_login_after_a_logout_removes_the_token
+    second = User.create!(email: "second.#{name}@example.org", password: "for tests")
+    enter
+    @laptop.run { sign_out(:user) && second.valid_password?("for tests") && sign_in(second) }
+    leave
+    assert_equal [second.id, [], [nil]], [who, acting_as, acting_as(second.id)]
   end
 end
 

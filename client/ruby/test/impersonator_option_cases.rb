@@ -52,6 +52,35 @@ module ImpersonatorOptionCases
     assert_equal [{ "user_id" => "bob" }, []], [data, acting_as]
   end
 
+  def switch_to(user) = visit { |session| session.delete(:user_id) && session[:user_id] = user }
+
+  def impersonate_with_token
+    log_in_sam_with(TOKEN)
+    visit { |session| session[:token] = { "employee" => "sam" } }
+    switch_to("ana")
+  end
+
+  def test_key_that_is_written_once_covers_every_switch
+    before = impersonate_with_token && handles("sam")
+    [%w[bob bob], ["sam", nil], %w[ana ana]].each do |user, customer|
+      switch_to(user)
+      assert_equal [user, [customer], before], [data["user_id"], acting_as, handles("sam")]
+    end
+    @options[:impersonator] = { key: :token, id: ->(_) {} }
+    assert_equal ["bob", ["bob"], 1, {}], [switch_to("bob"), acting_as, revoke("sam"), data]
+  end
+
+  def test_announced_login_after_a_logout_is_no_switch
+    %i[begin_login reauth].each do |call|
+      impersonate_with_token
+      visit do |session, cloakroom|
+        session.delete(:user_id) && session[:user_id] = call.to_s
+        cloakroom.public_send(call)
+      end
+      assert_equal [{ "user_id" => call.to_s }, [], [nil]], [data, acting_as, acting_as(call.to_s)]
+    end
+  end
+
   def test_function_that_names_nobody_refuses_the_switch
     @options[:impersonator] = TOKEN
     log_in

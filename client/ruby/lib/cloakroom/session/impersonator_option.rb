@@ -23,6 +23,8 @@ module Cloakroom
 
       def nested? = @path.size > 1
 
+      def function? = !@function.nil?
+
       # The key's value in the session's +data+, or nil.
       def value(data) = @path.reduce(data) { |hash, name| hash[spelling(hash, name)] if hash.is_a?(Hash) }
 

@@ -9,6 +9,7 @@ module Cloakroom
     #
     #   The request                                             Is
     #   writes a marker of ImpersonationKeys, and a new user    entering, or going on to another customer
+    #   logs out and in, and leaves a key that has a function   going on to another customer, or leaving
     #   deletes the marker, and writes the employee             leaving
     #   logs nobody in                                          an ordinary request on the customer's pages
     #   logs a user in otherwise, or logs out                   the end of the impersonation, and of the way back
@@ -110,8 +111,16 @@ module Cloakroom
       # An earlier request may have written the marker.
       def entering?(data, arrivals)
         return true if @announced || marker_written?(data)
+        return false if arrivals.empty?
 
-        !core.acting_as && arrivals.any? && marked_user(data, [*core.user])
+        core.acting_as ? plugin_switch?(data) : marked_user(data, [*core.user])
+      end
+
+      # A plugin may write its key only once, and replace each user by a logout and a login.
+      def plugin_switch?(data)
+        return false if @logins.credentials.login_announced? || @state.contents.options[:reauth]
+
+        own_marker?(data) && @keys.option.function? && @logins.owner_logged_out?
       end
 
       def entering(data, names, arrivals)

@@ -38,8 +38,10 @@ module Cloakroom
 
         @explained = true
         is_customer = core.acting_as && !edits.users_before.include?(core.user)
-        admit_employee if is_customer
-        return unless WardenUser.new(key, edits.before[key]).password_changed?
+        stored = WardenUser.new(key, edits.before[key])
+        # Warden also finds nobody after a logout, as when Devise signs the next customer in.
+        admit_employee if is_customer && stored.fetch(@state.browser.request).nil?
+        return unless stored.password_changed?
 
         explain(is_customer ? CUSTOMERS_PASSWORD_CHANGED : Client::PASSWORD_CHANGED)
       end
