@@ -473,9 +473,10 @@ bool ClusterNode::DelaysScripts() const {
   if (!is_here_)
     return IsSuccessor() && !InjectBug(Bug::kSuccessorRunsScripts) &&
            env_.clock.MonotonicUs() - topology_changed_us_ < SuccessorWait::kLimitMs * 1000;
-  return rpc_->wind_down.is_on() ||
-         (shard_->steady() - became_primary_ms_ < kReplicasConnectMs &&
-          (!shard_->HasReached(AckLevel::kReplicas, first_record_) || HasLaggingReplica()));
+  // A predecessor that has failed was last heard longer ago, so no script waits for it.
+  return rpc_->wind_down.is_on() || (shard_->steady() - became_primary_ms_ < kReplicasConnectMs &&
+                                     (!shard_->HasReached(AckLevel::kReplicas, first_record_) ||
+                                      HasLaggingReplica(kReplicasConnectMs)));
 }
 
 bool ClusterNode::HasOutdatedTopology() const {
@@ -487,11 +488,11 @@ bool ClusterNode::IsSuccessor() const {
   return shard != nullptr && shard->wanted == self();
 }
 
-bool ClusterNode::HasLaggingReplica() const {
+bool ClusterNode::HasLaggingReplica(TimeMs contact_ms) const {
   const TopologyShard* const shard = topology() ? topology()->ShardWith(self()) : nullptr;
-  return shard != nullptr && std::ranges::any_of(shard->replicas, [this](const ShardReplica& each) {
+  return shard != nullptr && std::ranges::any_of(shard->replicas, [&](const ShardReplica& each) {
            return !each.in_sync && !topology()->Find(each.node)->delayed &&
-                  IsAlive(member_->AbsentMs(each.node));
+                  member_->AbsentMs(each.node).value_or(contact_ms) < contact_ms;
          });
 }
 

@@ -213,8 +213,8 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] bool DelaysScripts() const override;
   /// Whether the topology asks this replica to take over.
   [[nodiscard]] bool IsSuccessor() const;
-  /// Whether a live node of this node's shard should be in sync, but is not.
-  [[nodiscard]] bool HasLaggingReplica() const;
+  /// Whether a node of this shard should be in sync but is not, with contact within `contact_ms`.
+  [[nodiscard]] bool HasLaggingReplica(TimeMs contact_ms = kAliveMs) const;
   [[nodiscard]] CrossShardLogins* logins() override {
     return had_many_ ? &logins_->cross_shard() : nullptr;
   }
