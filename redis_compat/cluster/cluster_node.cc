@@ -174,8 +174,9 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                          .changed = [this](ShardId shard) { with_new_primary_.push_back(shard); }});
   relay_ = std::make_unique<PrimaryRelay>(*links_);
   reach_ = std::make_unique<ReachChecks>(env_.clock, *links_, [this] { member_->Consider(); });
-  departure_ = std::make_unique<Departure>(
-      Departure::Parts{env_.clock, env_.scheduler, *member_, *links_, *reach_});
+  departure_ =
+      std::make_unique<Departure>(Departure::Parts{env_.clock, env_.scheduler, *member_, *links_,
+                                                   *reach_, [this] { return events_.is_busy(); }});
   requests_ = std::make_unique<NodeRequests>(
       NodeRequests::Parts{env_.clock, *this, *member_, *links_, admission_}, is_witness_);
   requests_->set_id_margin(settings.persistence.id_margin);

@@ -147,6 +147,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] bool LeaveBeforeStop(TimeMs limit_ms, std::function<void()> then) {
     return departure_->Begin(limit_ms, std::move(then));
   }
+  [[nodiscard]] const Departure& departure() const { return *departure_; }
   /// See ClusterMember::Withdraw.
   void Withdraw() {
     member_->Withdraw();

@@ -1,5 +1,6 @@
 #include "redis_compat/server/graceful_shutdown.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "store/base/log.h"
@@ -13,10 +14,11 @@ GracefulShutdown::GracefulShutdown(Clock& clock, const Clients& clients, Persist
       persistence_(persistence),
       end_links_(std::move(end_links)) {}
 
-void GracefulShutdown::Begin(int64_t timeout_us) {
+void GracefulShutdown::Begin(int64_t timeout_us, int64_t linger_us) {
   stage_ = Stage::kSendingReplies;
   progress_us_ = clock_.MonotonicUs();
   until_us_ = progress_us_ + timeout_us;
+  not_before_us_ = progress_us_ + std::min(linger_us, timeout_us);
   unsent_bytes_ = clients_.UnsentBytes();
 }
 
@@ -34,7 +36,8 @@ bool GracefulShutdown::AwaitsClients() {
   const size_t unsent_bytes = clients_.UnsentBytes();
   if (unsent_bytes < unsent_bytes_) progress_us_ = now_us;
   unsent_bytes_ = unsent_bytes;
-  return unsent_bytes > 0 && now_us < until_us_ && now_us - progress_us_ < kQuietUs;
+  return now_us < not_before_us_ ||
+         (unsent_bytes > 0 && now_us < until_us_ && now_us - progress_us_ < kQuietUs);
 }
 
 void GracefulShutdown::EndLog() {

@@ -27,8 +27,9 @@ class GracefulShutdown {
   /// `stopped` is called when the shutdown is complete.
   void OnStopped(std::function<void()> stopped) { stopped_ = std::move(stopped); }
 
-  /// Starts the shutdown. Clients get at most `timeout_us` to read their replies.
-  void Begin(int64_t timeout_us);
+  /// Starts the shutdown. Clients get at most `timeout_us` to read their replies. The links
+  /// to other nodes stay open for at least `linger_us` of that time.
+  void Begin(int64_t timeout_us, int64_t linger_us);
   /// Enters the next stage if the current one is done. Called each iteration and by a timer.
   void Advance();
 
@@ -48,9 +49,10 @@ class GracefulShutdown {
   const std::function<void()> end_links_;
   std::function<void()> stopped_;
   Stage stage_ = Stage::kServing;
-  int64_t until_us_ = 0;     // the deadline for flushing replies
-  size_t unsent_bytes_ = 0;  // pending reply bytes at the last check
-  int64_t progress_us_ = 0;  // when a client last read reply data
+  int64_t until_us_ = 0;       // the deadline for flushing replies
+  int64_t not_before_us_ = 0;  // the earliest time for closing the links
+  size_t unsent_bytes_ = 0;    // pending reply bytes at the last check
+  int64_t progress_us_ = 0;    // when a client last read reply data
 };
 
 }  // namespace cloakroom

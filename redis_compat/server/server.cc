@@ -296,7 +296,11 @@ void ServerImpl::Stop() {
   parts_.listeners.Close();
   parts_.iteration.StopExecuting();
   parts_.clients.EndForwarded();
-  parts_.stop.Begin(int64_t{parts_.settings().shutdown_timeout_s} * 1'000'000);
+  // Nodes that do not know of the handover yet must be told that their requests were not executed.
+  constexpr int64_t kLingerUs = 300'000;
+  const bool lingers = parts_.cluster != nullptr && parts_.cluster->departure().has_handed_over();
+  parts_.stop.Begin(int64_t{parts_.settings().shutdown_timeout_s} * 1'000'000,
+                    lingers ? kLingerUs : 0);
   parts_.env.scheduler.RequestIteration();
 }
 

@@ -462,6 +462,7 @@ Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns
           Code::kVerbatim,
           "CROSSSLOT The token of EXCEPT belongs to another shard, so this cannot be part of "
           "a transaction or script");
+    TRY_VOID(CheckNotOverdue(ctx_, token.slot()));
     const std::optional<Result<SessionKey>> resolved =
         checks_->Resolve(ctx_.client.id, user, token);
     if (!resolved) return ctx_.Suspend(await::RemoteCall{ctx_.client.id});

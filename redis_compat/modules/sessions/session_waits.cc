@@ -117,14 +117,8 @@ bool AsksToConfirm(CommandContext& ctx, std::string_view ns, std::string_view us
 
 Result<void> CheckNotOverdue(const CommandContext& ctx, std::optional<uint32_t> slot) {
   if (!ctx.client.wait.is_new() || InjectBug(Bug::kCallsWaitSerially)) return {};
-  const TimeMs now = ctx.shard.steady();
-  const TimeMs unreachable_ms = OwnerUnreachableMs(ctx, slot);
-  const bool has_waited =
-      unreachable_ms >= kOtherShardMs && ctx.client.received_ms <= now - kOtherShardMs;
-  // A forwarded command may have been queued at the other node, before it was received here.
-  const TimeMs since_ms =
-      std::min(ctx.client.received_ms, now - std::min(unreachable_ms, kOtherShardMs));
-  if (has_waited || ctx.services.rpc().calls.HasTimedOut(slot, since_ms))
+  if (OwnerUnreachableMs(ctx, slot) >= kOtherShardMs ||
+      ctx.services.rpc().calls.HasTimedOut(slot, ctx.client.received_ms))
     return OtherShardUnreachable();
   return {};
 }

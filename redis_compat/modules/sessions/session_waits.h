@@ -84,8 +84,9 @@ namespace cloakroom {
 /// batch is committed in both cases.
 Result<void> ReplyEnded(size_t count, bool is_complete, Reply& reply);
 
-/// Refuses a command that may have been queued while another one waited in vain for the shard of
-/// `slot`, so that a pipeline waits only once. Without a slot, the command needs all shards.
+/// Refuses a command if the shard of `slot` has been unreachable for a whole wait, or if another
+/// command has waited for it in vain while this one was queued. So a pipeline waits only once, even
+/// if it was queued at another node. Without a slot, the command needs all shards.
 [[nodiscard]] Result<void> CheckNotOverdue(const CommandContext& ctx, std::optional<uint32_t> slot);
 
 }  // namespace cloakroom

@@ -46,7 +46,8 @@ bool Departure::AwaitsSuccessor() const {
   const Topology& topology = *member.topology();
   const TopologyShard* const shard = topology.ShardWith(member.node());
   if (shard == nullptr) return false;
-  if (shard->wanted != kNoNode) return true;  // see SuccessorWait
+  // A handover that is under way, or that waits for a script, has its own time limits.
+  if (shard->wanted != kNoNode || !member.Serves() || parts_.runs_script()) return true;
   const auto since_contact_ms = [&member](NodeId node) { return member.SinceContactMs(node); };
   // The connections to a stopped process close at once, long before its last contact is old.
   const std::vector<NodeLinks::Link> links = parts_.links.links();

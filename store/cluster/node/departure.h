@@ -26,6 +26,7 @@ class Departure {
     ClusterMember& member;
     NodeLinks& links;
     ReachChecks& reach;
+    std::function<bool()> runs_script;
   };
   explicit Departure(const Parts& parts) : parts_(parts) {}
 
@@ -41,6 +42,7 @@ class Departure {
   [[nodiscard]] bool is_urgent() const {
     return timer_ != nullptr && parts_.clock.MonotonicUs() >= urgent_us_;
   }
+  [[nodiscard]] bool has_handed_over() const { return timer_ != nullptr && !parts_.member.leads(); }
 
  private:
   [[nodiscard]] bool AwaitsSuccessor() const;

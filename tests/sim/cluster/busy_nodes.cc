@@ -325,6 +325,9 @@ class BusyNodes {
                                            {"SESSION.ROTATE", id + std::to_string(i), "USER", "k"},
                                            {"SESSION.DESTROY", id + std::to_string(i)},
                                            {"SESSION.STATS", "safe"},
+                                           {"SESSION.CREATE", "safe", name},
+                                           {"SESSION.REVOKE", "safe", name, "ALL", "EXCEPT",
+                                            "{k}-a-session-of-the-dead-shard"},
                                            {"SET", name + std::to_string(i), "1"},
                                            {"RENAME", name + std::to_string(i), "k"}});
         RespClient client(world_);

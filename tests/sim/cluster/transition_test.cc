@@ -25,7 +25,8 @@ void WriteWithoutErrors(World& world, const Host& host) {
       world.Problem("a client of host {} gets '{}'", host.number, reply.text);
 }
 
-/// Stops a replica `offset_ms` after a failover to it was requested.
+/// Stops a replica `offset_ms` after the handover to it has begun, or if that is negative, just
+/// before the handover is requested.
 void StopSuccessor(World& world, int64_t offset_ms) {
   Bootstrap(world, 3);
   world.Sleep(3000);
@@ -50,7 +51,9 @@ void StopSuccessor(World& world, int64_t offset_ms) {
     client.GoTo(*primary);
     client.Ask({"CLUSTER", "FAILOVER", "TO", NodeIdText(id)});
   });
-  world.Sleep(300 + offset_ms);
+  world.Sleep(300 + std::min<int64_t>(offset_ms, 0));
+  if (offset_ms >= 0 && world.Await(1000, [&] { return !primary->serves(); }))
+    world.Sleep(offset_ms);
   successor->server().SaveAndStop();
   if (!world.Await(5000, [&] { return !successor->runs(); })) world.Problem("the node stays");
   if (world.PrimaryOf("k") == successor) world.Problem("the node has exited as the primary");
@@ -97,6 +100,26 @@ TEST(ShutdownSimTest, SubscribeOnAnotherNodeDoesNotCrashARestartingPrimary) {
     client.GoTo(other);
     if (!client.Listen({"SUBSCRIBE", "news"}, 500)) world.Problem("the subscriber is lost");
     if (!primary.runs()) world.Problem("the node has not come back");
+  });
+}
+
+// The node learns of the handover late, and meanwhile opens channels to the former primary.
+TEST(ShutdownSimTest, ADistantNodeLosesNoWriteWhenItsPrimaryStops) {
+  ExpectNoProblem([](World& world, Host& /*primary*/, Host& /*other*/) {
+    Host& primary = *world.PrimaryOf("k");
+    const Topology& topology = world.topology();
+    const std::vector<Host*> others = world.Hosts([&](const Host& host) {
+      return host.is_member() && topology.ShardWith(host.id) != topology.ShardWith(primary.id);
+    });
+    const Host& distant = *world.Any(others);
+    for (const Host* const from : world.Members())
+      world.network().direction(from->number, distant.number).delay_us = 25'000;
+    world.Sleep(1000);
+    primary.server().SaveAndStop();
+    for (int i = 0; i < 20; ++i, world.Sleep(2))
+      world.Spawn([&world, &distant] { WriteWithoutErrors(world, distant); });
+    world.Sleep(1500);
+    if (primary.runs()) world.Problem("the node stays");
   });
 }
 
