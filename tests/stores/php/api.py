@@ -37,6 +37,11 @@ def draw_for_drop_in(rng: random.Random, users: list[str]) -> Calls:
             [["mutate", "a", 1], ["share"]], [["alias", *rng.sample("abc", 2)]], [["sort"]],
             [["cycle", rng.choice("abc")]], [["record", record, rng.choice(VALUES)]],
             [["set", "_cloakroom_id", 1]], [["set", "a", "a:1:{i:0;r:1;}"]], [["destroy"]]])
+    # A logout also ends the id that a renewal has kept alive, where phpredis leaves it logged in.
+    if ["destroy"] in calls:
+        last = len(calls) - calls[::-1].index(["destroy"])
+        calls[:last] = [["regenerate_id", True] if each == ["regenerate_id", False] else each
+                        for each in calls[:last]]
     return [["text"], *calls, *rng.choices([["text"], ["output"]], [4, 1])]
 
 
