@@ -480,8 +480,14 @@ bool ClusterNode::DelaysScripts() const {
                                       HasLaggingReplica(kReplicasConnectMs)));
 }
 
-bool ClusterNode::HasOutdatedTopology() const {
-  return EncodesLaterTopology(shard_->keys().origin(), *topology());
+bool ClusterNode::MayLackOwnSlots() const {
+  if (EncodesLaterTopology(shard_->keys().origin(), *topology())) return true;
+  // Slots move to a shard as soon as its in-sync replicas have their data.
+  const TopologyShard* const shard = has_many_ ? topology()->ShardWith(self()) : nullptr;
+  return shard != nullptr && !topology()->Find(self())->delayed &&
+         std::ranges::none_of(shard->replicas, [this](const ShardReplica& each) {
+           return each.node == self() && each.in_sync;
+         });
 }
 
 bool ClusterNode::IsSuccessor() const {

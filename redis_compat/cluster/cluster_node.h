@@ -193,7 +193,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] bool has_fresh_copy() const override { return has_fresh_copy_; }
   [[nodiscard]] ClusterId successor() const override { return supersession_->successor(); }
   [[nodiscard]] bool is_caught_up() const override { return is_caught_up_; }
-  [[nodiscard]] bool HasOutdatedTopology() const override;
+  [[nodiscard]] bool MayLackOwnSlots() const override;
   [[nodiscard]] bool HoldsReadLease() const override { return read_lease_ && read_lease_->Holds(); }
   [[nodiscard]] const SlotSet* held_slots() const override {
     return has_many_ ? &moves_->held() : nullptr;

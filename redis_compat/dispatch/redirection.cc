@@ -15,7 +15,7 @@ namespace cloakroom {
 bool AllowsStaleRead(const CommandSpec& spec, Args args, const Registry& registry,
                      ClusterControl& cluster) {
   return (spec.flags & kReadonly) != 0 && !UsesSessions(spec) && !MayBlock(spec, args) &&
-         cluster.is_caught_up() && !cluster.HasOutdatedTopology() &&
+         cluster.is_caught_up() && !cluster.MayLackOwnSlots() &&
          !ScriptMayUseSessions(spec, args, registry, cluster.scripts());
 }
 

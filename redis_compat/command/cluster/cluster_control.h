@@ -120,8 +120,8 @@ class ClusterControl {
   [[nodiscard]] virtual ClusterId successor() const { return kNoCluster; }
   /// Whether clients may read keys here: see ClusterReplica::IsCaughtUp.
   [[nodiscard]] virtual bool is_caught_up() const { return has_fresh_copy(); }
-  /// Whether this replica's data is ahead of its topology, so that slots may have left unnoticed.
-  [[nodiscard]] virtual bool HasOutdatedTopology() const { return false; }
+  /// Whether this replica may lack slots that its topology gives it, because one of the two lags.
+  [[nodiscard]] virtual bool MayLackOwnSlots() const { return false; }
   /// See ReadLease::Holds.
   [[nodiscard]] virtual bool HoldsReadLease() const { return false; }
   /// The slots that are blocked while they are handed over to another shard. nullptr: none.
