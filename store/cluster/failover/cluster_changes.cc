@@ -23,6 +23,8 @@ constexpr TimeMs kCalmTickMs = 100;
 constexpr TimeMs kHandOverMs = 500;  // how long commands wait for a replica that can take over
 // A primary with a hung disk waits longer: a replica may need two slow syncs to confirm everything.
 constexpr TimeMs kHungHandOverMs = 5000;
+// A replica acknowledges a heartbeat every 200 ms, unless it runs a script.
+constexpr TimeMs kAckGapMaxMs = 300;
 constexpr TimeMs kHandOverAgainMs = 5000;
 constexpr TimeMs kDrainMs = 1000;  // how long a shard is kept after losing its last slot
 
@@ -174,13 +176,16 @@ bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   const bool is_asked = shard.wanted != kNoNode && shard.wanted != node();
   DCHECK(handover_ == Handover::kWaits && shard.epoch == led_epoch_ && !host_->IsBusy());
   const bool has_readers = !InjectBug(Bug::kHandsOverWithoutRecall) && !RecallReads();
+  const bool is_hung = !is_asked && events_.disk_hung_ms(node()) > 0;
+  const uint64_t newest = host_->newest().sequence;
+  const auto is_ready = [&](NodeId id) {
+    return replicas_->Has(id, newest) && (is_hung || host_->SinceAckMs(id) <= kAckGapMaxMs);
+  };
   NodeId live_successor = kNoNode;
   for (const NodeId successor : is_asked ? std::vector{shard.wanted} : FitSuccessors(next, shard)) {
     if (!events_.may_take_over(successor)) continue;
     if (live_successor == kNoNode && IsAlive(AbsentMs(successor))) live_successor = successor;
-    if (has_readers || !host_->HasAnswered() ||
-        !replicas_->Has(successor, host_->newest().sequence))
-      continue;
+    if (has_readers || !host_->HasAnswered() || !is_ready(successor)) continue;
     DCHECK(!Serves());  // a primary that still served could write records that its successor lacks
     DCHECK(successor != node() && HasNode(InSyncOf(shard.replicas), successor));
     ++shard.epoch;
@@ -191,7 +196,6 @@ bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
     return true;
   }
   const int64_t now_us = env_.clock.BootUs();
-  const bool is_hung = !is_asked && events_.disk_hung_ms(node()) > 0;
   const TimeMs limit_ms = is_hung && live_successor != kNoNode ? kHungHandOverMs : kHandOverMs;
   // Disks often fill up together. Reads then need not wait for a successor that cannot come.
   const bool has_fit_disk = std::ranges::any_of(shard.replicas, [this](const ShardReplica& each) {
@@ -204,8 +208,7 @@ bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   hands_over_ = false;
   host_->Wake();
   // The successor may be running a script. Once the topology names it, it starts no further one.
-  const uint64_t newest = host_->newest().sequence;
-  if (live_successor != kNoNode && !is_hung && !replicas_->Has(live_successor, newest) &&
+  if (live_successor != kNoNode && !is_hung && !is_ready(live_successor) &&
       successor_wait_.Retry(live_successor, now_us, newest))
     return std::exchange(shard.wanted, live_successor) != live_successor;
   handover_until_us_ = now_us + kHandOverAgainMs * 1000;

@@ -123,6 +123,31 @@ TEST(ShutdownSimTest, ADistantNodeLosesNoWriteWhenItsPrimaryStops) {
   });
 }
 
+// The replicas have every record, so only their missing acknowledgements show the scripts.
+TEST(ShutdownSimTest, AStoppingPrimaryWaitsForTheScriptOfItsSuccessor) {
+  ExpectNoProblem([](World& world, Host& /*primary*/, Host& /*other*/) {
+    Host& primary = *world.PrimaryOf("k");
+    for (const ShardReplica& each : world.topology().ShardWith(primary.id)->replicas) {
+      if (each.node == primary.id) continue;
+      world.Spawn([&world, replica = world.HostOf(each.node)] {
+        constexpr const char* kScript = R"(
+          local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end
+          local start = now() while now() - start < 4 do end return 1)";
+        replica->tick_us = 100;
+        RespClient client(world);
+        client.GoTo(*replica);
+        const RespValue reply = client.AskAll({{"READONLY"}, {"EVAL_RO", kScript, "1", "k"}})[1];
+        if (!reply.ok()) world.Problem("the script gets {}", reply.Shown());
+        replica->tick_us = 0;
+      });
+    }
+    world.Sleep(500);
+    primary.server().SaveAndStop();
+    if (!world.Await(8000, [&] { return !primary.runs(); })) world.Problem("the node stays");
+    if (world.PrimaryOf("k") == &primary) world.Problem("the node has exited as the primary");
+  });
+}
+
 TEST(ShutdownSimTest, ClusterAwareClientWaitsIfItsNodeStartsDuringAnElection) {
   ExpectNoProblem([](World& world, Host& primary, Host& /*other*/) {
     std::string key = "k";
