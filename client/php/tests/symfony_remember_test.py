@@ -88,6 +88,19 @@ class Signature(SymfonyCase):
         self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *self.handles())
         self.assertIsNone(browser.user)
 
+    def test_tabs_with_an_untied_cookie_share_a_device_after_another_tab_has_left(self) -> None:
+        if self.variables:
+            self.skipTest("a token provider accepts each cookie only once")
+        for ways in (["/sign-out"], ["/leave"], ["/renew"], ["/sign-out", "/sign-out"]):
+            self.setUp()
+            browser = restarted(self.remembered(self.usual))
+            for way in ways:
+                browser.copy().status(way)
+            before, tabs = len(self.handles()), [browser.copy(), browser.copy()]
+            self.assertEqual([tab.user for tab in tabs], ["ana", "ana"], ways)
+            self.assertEqual((tabs[0].cookie, len(self.handles())),
+                             (tabs[1].cookie, before + 1), ways)
+
     def test_revocation_ends_an_untied_cookie(self) -> None:
         browser = restarted(self.remembered(self.usual))
         self.place.call("SESSION.REVOKEALL", NAMESPACE)

@@ -52,6 +52,7 @@ WALKS = [
     # Cookies from before the switch: one session for each computer, and no error at the limit.
     "laptop older; phone older; laptop save; phone view",
     "laptop older; send a laptop view; send b laptop view; hold a; hold b; deliver a; deliver b",
+    "laptop older; send a laptop logout; send b laptop view; send c laptop view",
     "laptop older; reject; phone login; laptop view",
     # Logging out the other devices spares this one, even under a new id.
     "laptop login; send a laptop end-others; hold a; laptop factor",

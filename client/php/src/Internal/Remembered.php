@@ -23,6 +23,7 @@ final class Remembered
     public const UNLINKED_WARNING =
         'Cloakroom: a "remember me" cookie is not tied to its device, and can undo a logout';
     private const TAB_PERIOD_SECONDS = 5;
+    private const TAB_IDS_PER_PERIOD = 3;
 
     /** Whether the account's permissions have ruled out a command of this object. */
     public bool $isUnavailable = false;
@@ -266,45 +267,52 @@ final class Remembered
             $login->authAt = null;
             $login->isAutomatic = false;
         }
+        $this->session->resumedId = $this->session->id;
     }
 
     /**
      * A restarted browser opens several tabs at once, all with the same cookie. Each derives the new id from its
      * fingerprint and the current period, so the first tab stores the session and the others join it. A period may end
-     * between two tabs, so each first looks under the id of the previous period.
+     * between two tabs, so each first looks under the ids of the previous period.
+     *
+     * A tab may log out or renew its id before the others arrive. These then share the period's next id.
      *
      * @param array<mixed> $data
      */
     private function logInAsTab(#[\SensitiveParameter] string $fingerprint, string $user, array $data): void
     {
         $period = intdiv(time(), self::TAB_PERIOD_SECONDS);
-        $other = $this->site->current($this->tabId($fingerprint, $user, $period - 1), $user);
-        if ($other === null) {
-            $this->logInOrJoin($this->tabId($fingerprint, $user, $period), $user, $data);
-        } else {
-            $this->session->creation()->join($other, $data, new Record());
+        foreach ($this->tabIds($fingerprint, $user, $period - 1) as $id) {
+            if ($this->joinTab($id, $user, $data)) {
+                return;
+            }
         }
-        $this->session->resumedId = $this->session->id;
+        foreach ($this->tabIds($fingerprint, $user, $period) ?: [Ids::make($user)] as $id) {
+            try {
+                $this->session->login()->logIn($user, $data, $id);
+                return;
+            } catch (StoreException $e) {
+                $e->throwUnless('EXISTS', 'NOSESSION');
+            }
+            if ($this->joinTab($id, $user, $data)) {
+                return;
+            }
+        }
+        $this->session->login()->logIn($user, $data, Ids::make($user));
     }
 
-    /** @param array<mixed> $data */
-    private function logInOrJoin(#[\SensitiveParameter] string $id, string $user, array $data): void
+    /**
+     * Joins the session that another tab has stored under `$id`. Returns false unless that is still its current id.
+     *
+     * @param array<mixed> $data
+     */
+    private function joinTab(#[\SensitiveParameter] string $id, string $user, array $data): bool
     {
-        try {
-            $this->session->login()->logIn($user, $data, $id);
-            return;
-        } catch (StoreException $e) {
-            $e->throwUnless('EXISTS', 'NOSESSION');
-        }
-        // Without a secret, tabs share no id, so there is nothing to find.
-        $sharedId = $this->site->secret === '' ? Ids::make($user) : $id;
-        $other = $this->site->current($sharedId, $user);
-        if ($other === null) {
-            // Another tab has used the id, and has already replaced or ended it.
-            $this->session->login()->logIn($user, $data, Ids::make($user));
-        } else {
+        $other = $this->site->current($id, $user);
+        if ($other !== null) {
             $this->session->creation()->join($other, $data, new Record());
         }
+        return $other !== null;
     }
 
     private function replacementMarker(#[\SensitiveParameter] string $secret): LoginMarker
@@ -312,12 +320,18 @@ final class Remembered
         return new LoginMarker($this->site, hash('sha256', "secret $secret"));
     }
 
-    private function tabId(#[\SensitiveParameter] string $fingerprint, string $user, int $period): string
+    /** @return list<string> the ids that tabs try in turn. Without a secret, they share none. */
+    private function tabIds(#[\SensitiveParameter] string $fingerprint, string $user, int $period): array
     {
-        if ($this->site->secret === '') {
-            return Ids::make($user);
+        $secret = $this->site->secret;
+        if ($secret === '') {
+            return [];
         }
-        return Ids::derive($this->site->secret, $user, [$this->site->namespace, $fingerprint, $period]);
+        $ids = [Ids::derive($secret, $user, [$this->site->namespace, $fingerprint, $period])];
+        while (count($ids) < self::TAB_IDS_PER_PERIOD) {
+            $ids[] = Ids::derive($secret, $user, [end($ids)]);
+        }
+        return $ids;
     }
 
     /**
