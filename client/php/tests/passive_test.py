@@ -214,22 +214,77 @@ class Symfony(SymfonyCase):
 
 class SymfonyPage(manual.PageCase):
     prelude = manual.PHP.prelude
+    CONTROLLER = "App\\Controller\\AccountController::session"
+
+    def start(self, methods: str = "", on_class: str = "", yaml: str = "{}") -> None:
+        """Starts the page's project with its passive route and these additions, and logs in."""
+        first_route, head = "    #[Route('/devices')]", "class AccountController"
+        methods += example("symfony.md", "Passive requests")
+        self.write("public/index.php", (manual.SYMFONY % manual.HERE).replace(
+            "$routes->import(", "$routes->import('../routes.yaml'); $routes->import("))
+        self.write("routes.yaml", yaml)
+        self.follow(manual.section("symfony.md").replace(first_route, methods + first_route)
+                    .replace(head, f"{on_class} {head}"))
+        self.client = self.enterContext(contextlib.closing(self.server.connect()))
+        self.client.call("SESSION.POLICY", NAMESPACE, "SET", "quantum-ms", 0)
+        self.visit("/login", "-d", json.dumps(manual.ANA))
+
+    def visit(self, path: str, *options: str) -> str:
+        return self.execute_in_project(
+            "curl", "-s", "-b", "jar", "-c", "jar", "-H", "Content-Type: application/json",
+            f"http://127.0.0.1:{self.port}{path}", *options)
+
+    def is_passive(self, path: str) -> bool:
+        before: object = self.client.call("SESSION.LIST", NAMESPACE, "ana")
+        self.assertAlmostEqual(json.loads(self.visit(path))["seconds"], 14 * 86400, delta=120)
+        after: object = self.client.call("SESSION.LIST", NAMESPACE, "ana")
+        return after == before
 
     def test_example_tells_the_end_and_extends_nothing(self) -> None:
-        first_route = "    #[Route('/devices')]"
-        route = example("symfony.md", "Passive requests")
-        self.write("public/index.php", manual.SYMFONY % manual.HERE)
-        self.follow(manual.section("symfony.md").replace(first_route, route + first_route))
-        client = self.server.connect()
-        self.addCleanup(client.close)
-        client.call("SESSION.POLICY", NAMESPACE, "SET", "quantum-ms", 0)
-        curl = ["curl", "-s", "-b", "jar", "-c", "jar", "-H", "Content-Type: application/json"]
-        site = f"http://127.0.0.1:{self.port}"
-        self.execute_in_project(*curl, f"{site}/login", "-d", json.dumps(manual.ANA))
-        before = client.call("SESSION.LIST", NAMESPACE, "ana")
-        answer = json.loads(self.execute_in_project(*curl, f"{site}/session"))
-        self.assertAlmostEqual(answer["seconds"], 14 * 86400, delta=120)
-        self.assertEqual(client.call("SESSION.LIST", NAMESPACE, "ana"), before)
+        self.start()
+        self.assertTrue(self.is_passive("/session"))
+
+    def test_mark_is_a_default_or_an_option_and_may_be_a_string(self) -> None:
+        values = {"true": True, "'true'": True, "false": False, "'false'": False}
+        marks = {f"{place}: ['_passive' => {value}]": expected
+                 for place in ("defaults", "options") for value, expected in values.items()}
+        self.start("".join(f"#[Route('/{at}', {mark})]" for at, mark in enumerate(marks)))
+        self.assertEqual({mark: self.is_passive(f"/{at}") for at, mark in enumerate(marks)}, marks)
+
+    def check_class(self, place: str) -> None:
+        self.start(f"#[Route('/poll')] #[Route('/page', {place}: ['_passive' => false])]",
+                   on_class=f"#[Route({place}: ['_passive' => true])]")
+        self.assertEqual((self.is_passive("/poll"), self.is_passive("/page")), (True, False))
+
+    def test_class_can_have_the_default(self) -> None:
+        self.check_class("defaults")
+
+    def test_class_can_have_the_option(self) -> None:
+        self.check_class("options")
+
+    def test_import_can_have_the_mark(self) -> None:
+        self.write("polls.yaml", f"poll: {{path: /poll, controller: '{self.CONTROLLER}'}}")
+        self.start(yaml=json.dumps({
+            place: {"resource": "polls.yaml", "prefix": place, "name_prefix": place,
+                    place: {"_passive": True}} for place in ("defaults", "options")}))
+        self.assertTrue(self.is_passive("/defaults/poll"))
+        self.assertTrue(self.is_passive("/options/poll"))
+
+    def test_option_that_contradicts_the_default_is_an_error(self) -> None:
+        self.start("""#[Route('/poll', name: 'poll', defaults: ['_passive' => true],
+                              options: ['_passive' => false])]""")
+        self.assertRegex((self.folder.parent / "log").read_text("utf-8"),
+                         "poll.* has different values for _passive")
+
+    def test_mark_of_a_sub_request_alone_gets_a_warning(self) -> None:
+        self.start(f"""#[Route('/page')] #[Route('/poll', defaults: ['_passive' => true])]
+            public function page(): Response {{
+                return $this->forward('{self.CONTROLLER}', ['_passive' => true]);
+            }}""")
+        self.assertTrue(self.is_passive("/poll"))
+        self.assertNotIn("passive", self.log())
+        self.assertFalse(self.is_passive("/page"))
+        self.assertIn("the passive mark of a sub-request has no effect", self.log())
 
 
 class SymfonyWorker(Symfony):

@@ -39,8 +39,8 @@ use Symfony\Contracts\Service\ServiceSubscriberInterface;
 /** Reports firewall logins to the handler, and links each `remember_me` cookie to its device, so both end together. */
 final class SecurityListener implements EventSubscriberInterface, ServiceSubscriberInterface
 {
-    /** The route default, or request attribute, that marks a request as passive. */
-    private const PASSIVE = '_passive';
+    /** @internal The route default, or request attribute, that marks a request as passive. */
+    public const PASSIVE = '_passive';
     /** The request attributes for its RememberMe and its CookieLinks. An ordinary page needs at most the latter. */
     private const REMEMBER_ME = '_cloakroom_remember_me';
     private const LINKS = '_cloakroom_cookie_links';
@@ -103,6 +103,17 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
     {
         $services = [RememberMeHandlerInterface::class, RouterInterface::class, UserProviderInterface::class];
         return array_map(static fn (string $service): string => "?$service", $services);
+    }
+
+    /**
+     * @internal Whether the values have the passive mark. An XML route or a container parameter gives it as a string.
+     *
+     * @param array<mixed> $values
+     */
+    public static function isMarked(array $values): bool
+    {
+        $mark = $values[self::PASSIVE] ?? false;
+        return $mark && filter_var($mark, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE) !== false;
     }
 
     /** Records the request's start, because a lazy firewall checks the password before it starts the session. */
@@ -214,9 +225,8 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
 
     public function beforeSave(ResponseEvent $event): void
     {
-        $isMarked = $event->isMainRequest() && $event->getRequest()->attributes->get(self::PASSIVE);
-        if ($isMarked && $this->store->requestState()?->session->wasReadAsActivity) {
-            $this->store->site->warnings()->latePassiveMark();
+        if (self::isMarked($event->getRequest()->attributes->all())) {
+            $this->warnIfMarkIsIgnored($event);
         }
         $this->storeLoginAndLinkCookie($event);
     }
@@ -326,6 +336,16 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
         }
     }
 
+    private function warnIfMarkIsIgnored(ResponseEvent $event): void
+    {
+        if (!$event->isMainRequest() && !$this->store->isPassive()) {
+            $line = 'Cloakroom: the passive mark of a sub-request has no effect. Only the main request can be passive';
+            $this->store->site->warnings()->log('sub-request-mark', $line);
+        } elseif ($this->store->requestState()?->session->wasReadAsActivity) {
+            $this->store->site->warnings()->latePassiveMark();
+        }
+    }
+
     private function hasPassiveRoute(): bool
     {
         $request = $this->requests->getMainRequest();
@@ -343,7 +363,7 @@ final class SecurityListener implements EventSubscriberInterface, ServiceSubscri
                 return false;
             }
         }
-        return (bool) ($attributes[self::PASSIVE] ?? false);
+        return self::isMarked($attributes);
     }
 
     private function allowLogin(): void
