@@ -165,6 +165,53 @@ class OwnImpersonationTest < Minitest::Test
     end
   end
 
+  def second = @second ||= User.create!(email: "second.#{name}@example.org", password: "for tests")
+
+  def marker = :impersonated_by
+
+  # Enters, and runs the block with the second customer in a request that finds the key already set.
+  def go_on(&block)
+    enter
+    key = marker
+    customer = second
+    @laptop.run { (session[key] ||= current_user.id) && instance_exec(customer, &block) }
+  end
+
+  def test_switch_that_keeps_the_key_stays_the_employees
+    go_on { |customer| sign_in(customer) }
+    assert_equal [second.id, [second.id.to_s], []], [who, acting_as, acting_as(second.id)]
+    leave
+    assert_equal [@user.id, [nil]], [who, acting_as]
+  end
+
+  def test_block_ends_a_switch_that_keeps_the_key
+    go_on { |customer| sign_out(:user) && bypass_sign_in(customer) }
+    assert_equal second.id, who
+    @client.call("SESSION.BLOCK", "site", @user.id)
+    assert_equal [nil, nil], [who, who(@laptop.restart)]
+  end
+
+  def assert_own_login
+    leave
+    assert_equal [second.id, [], [nil]], [who, acting_as, acting_as(second.id)]
+  end
+
+  def test_password_check_is_no_switch
+    go_on { |customer| customer.valid_password?("for tests") && sign_in(customer) }
+    assert_own_login
+  end
+
+  def test_wardens_authentication_event_is_no_switch
+    go_on { |customer| sign_in(customer, event: :authentication) }
+    assert_own_login
+  end
+
+  def test_login_that_never_asks_for_the_employee_is_no_switch
+    customer = enter && second
+    @laptop.run { sign_in(customer) }
+    assert_own_login
+  end
+
   def test_key_that_is_assigned_before_the_customers_logout_stays
     enter(@laptop, :user, User.create!(email: "first.#{name}@example.org", password: "for tests"))
     customer = @customer
@@ -209,20 +256,19 @@ class SignedImpersonationTest < OwnImpersonationTest
     end
   end
 
+  def marker = :support
+
+  # With a function, Devise's sign_in after a logout is a switch even if the request never reads the key.
   def test_next_customer_needs_no_new_token
-    second = User.create!(email: "second.#{name}@example.org", password: "for tests")
-    enter
-    @laptop.run { current_user && sign_out(:user) && sign_in(second) }
+    customer = enter && second
+    @laptop.run { current_user && sign_out(:user) && sign_in(customer) }
     assert_equal [second.id, [second.id.to_s], []], [who, acting_as, acting_as(second.id)]
     assert_equal @user.id, who(@laptop.restart)
   end
 
   def test_password_login_after_a_logout_removes_the_token
-    second = User.create!(email: "second.#{name}@example.org", password: "for tests")
-    enter
-    @laptop.run { sign_out(:user) && second.valid_password?("for tests") && sign_in(second) }
-    leave
-    assert_equal [second.id, [], [nil]], [who, acting_as, acting_as(second.id)]
+    go_on { |customer| sign_out(:user) && customer.valid_password?("for tests") && sign_in(customer) }
+    assert_own_login
   end
 end
 

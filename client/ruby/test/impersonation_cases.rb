@@ -16,6 +16,8 @@ module ImpersonationCases
 
   def acting_as(user = "sam") = @client.devices(user).map(&:acting_as)
 
+  def block_sam = @client.call("SESSION.BLOCK", @client.namespace, "sam")
+
   def test_impersonator_must_be_a_key_of_its_own
     id = ->(value) { value }
     [5, "", id, :user_id, [], [:by, 5], [:by, id], { key: :by }, { key: :by, id: 5 }, { key: :by, id: id, more: 1 },

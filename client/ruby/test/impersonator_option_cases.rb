@@ -33,7 +33,13 @@ module ImpersonatorOptionCases
   def test_login_that_rewrites_the_outer_key_gains_no_way_back
     impersonate_in_place
     visit { |session| session.update(user_id: "bob", support: session[:support].merge(ticket: 2)) }
-    assert_equal [{ "user_id" => "bob", "support" => { ticket: 2 } }, [], [nil]], [data, acting_as, acting_as("bob")]
+    assert_equal [{ "user_id" => "bob", "support" => { ticket: 2 } }, ["bob"]], [data, acting_as]
+  end
+
+  def test_block_ends_a_switch_that_assigns_the_nested_key_its_old_value
+    impersonate_in_place
+    visit { |session| (session[:support][:by] = "sam") && session[:user_id] = "bob" }
+    assert_equal ["bob", 1, {}], [data["user_id"], block_sam, data]
   end
 
   def test_nested_key_keeps_the_first_employee

@@ -22,6 +22,7 @@ require_relative "passive_cases"
 require_relative "read_cases"
 require_relative "response_cases"
 require_relative "scope_cases"
+require_relative "switch_cases"
 require_relative "update_cases"
 require_relative "update_race_cases"
 require_relative "user_cases"
@@ -39,8 +40,8 @@ require_relative "shared_cookie_test"
 
 CASES = [AddressCases, AuthAgeCases, ByIdCases, DataCases, DuplicateLoginCases, FaultCases, GraceCases,
          HistoryCases, IdCases, ImpersonationCases, ImpersonatorOptionCases, LateCases, LifetimeCases, LoginCases,
-         LogoutCases, MigrationCases, NestingCases, PassiveCases, ReadCases, ResponseCases, ScopeCases, UpdateCases,
-         UpdateRaceCases, UserCases].freeze
+         LogoutCases, MigrationCases, NestingCases, PassiveCases, ReadCases, ResponseCases, ScopeCases, SwitchCases,
+         UpdateCases, UpdateRaceCases, UserCases].freeze
 
 # Runs the shared cases against the Rack store.
 class RackTest < Minitest::Test

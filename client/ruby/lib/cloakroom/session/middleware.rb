@@ -36,6 +36,7 @@ module Cloakroom
         @config = Config.new(options)
         @meta = options.fetch(:meta, Browser::META)
         @setup = [self.class, options.dup]
+        require_relative "adapter/warden_hooks" if defined?(::Warden::Manager)
       end
 
       # Handles a request. With mounted applications or Rack::Cascade, the same request may arrive here several times,

@@ -9,6 +9,9 @@ module Cloakroom
 
       def scope = key[Users::WARDEN_KEY, 1].to_sym
 
+      # Devise's mapping for the scope, or nil.
+      def mapping = (::Devise.mappings[scope] if defined?(::Devise))
+
       # The session key of Warden's other data for the scope.
       def data_key = "warden.user.#{scope}.session"
 
@@ -22,7 +25,6 @@ module Cloakroom
 
       # Whether Devise has the user, but with another password than when it wrote the value.
       def password_changed?
-        mapping = ::Devise.mappings[scope] if defined?(::Devise)
         return false unless mapping && (value in [Array, String])
 
         record = mapping.to.to_adapter.get(value.first)

@@ -2,12 +2,13 @@
 
 module Cloakroom
   module Session
-    # A mixin for Rack and Rails session objects that notifies the store whenever the application changes them.
+    # A mixin for Rack and Rails session objects that notifies the store whenever the application reads or changes them.
     module SessionHooks
       attr_accessor :request_state
 
       # Hooks only the methods that exist, which differ between Rack, Rails and their versions.
       def self.included(type)
+        hook_readers(type)
         (%i[[]= store] & type.instance_methods).each do |name|
           type.define_method(name) do |key, value|
             @request_state.changes.change(assigned: key.to_s) { super(key, value) }
@@ -20,6 +21,16 @@ module Cloakroom
           end
         end
       end
+
+      def self.hook_readers(type)
+        (%i[[] fetch dig key? has_key? include?] & type.instance_methods).each do |name|
+          type.define_method(name) do |key, *rest, &block|
+            @request_state.logins.key_read(key)
+            super(key, *rest, &block)
+          end
+        end
+      end
+      private_class_method :hook_readers
 
       def delete(key) = @request_state.changes.change(deleted: key.to_s) { super }
 

@@ -9,7 +9,8 @@ module Cloakroom
     #
     #   The request                                             Is
     #   writes a marker of ImpersonationKeys, and a new user    entering, or going on to another customer
-    #   logs out and in, and leaves a key that has a function   going on to another customer, or leaving
+    #   reads the marker, and writes another customer           going on to her, unless it announces a login
+    #   logs out and in, and leaves a key that has a function   the same, or leaving
     #   deletes the marker, and writes the employee             leaving
     #   logs nobody in                                          an ordinary request on the customer's pages
     #   logs a user in otherwise, or logs out                   the end of the impersonation, and of the way back
@@ -24,6 +25,7 @@ module Cloakroom
         @logins = state.logins
         @users = state.users
         @keys = @users.impersonation_keys
+        @authenticated = []
         @employee_ids = Hash.new { |ids, value| ids[value] = employee_id(value) }
       end
 
@@ -31,6 +33,11 @@ module Cloakroom
       def announce
         @state.contents.data # Loading the session later would forget this.
         @announced = true
+      end
+
+      # Records that Warden has authenticated the user under +key+.
+      def record_authentication(key)
+        @authenticated |= @users.names(@state.contents.data.slice(key))
       end
 
       # Forgets what the request has done, once that is stored.
@@ -113,15 +120,33 @@ module Cloakroom
         return true if @announced || marker_written?(data)
         return false if arrivals.empty?
 
-        core.acting_as ? plugin_switch?(data) : marked_user(data, [*core.user])
+        core.acting_as ? going_on?(data, arrivals) : marked_user(data, [*core.user])
+      end
+
+      # Whether a login that leaves the marker as it is may be the employee's switch to the next customer.
+      def going_on?(data, arrivals)
+        return false if login_announced?(arrivals)
+        return true if plugin_switch?(data)
+
+        @logins.impersonator_read? && !arrivals.include?(core.user) && !core.was_reset? && !marker_deleted?(data)
+      end
+
+      def login_announced?(arrivals)
+        @logins.credentials.login_announced? || @state.contents.options[:reauth] || (arrivals - @authenticated).empty?
       end
 
       # A plugin may write its key only once, and replace each user by a logout and a login.
-      def plugin_switch?(data)
-        return false if @logins.credentials.login_announced? || @state.contents.options[:reauth]
+      def plugin_switch?(data) = own_marker?(data) && @keys.option.function? && @logins.owner_logged_out?
 
-        own_marker?(data) && @keys.option.function? && @logins.owner_logged_out?
+      # Whether a switch to +customer+ may as well be her own login. Only Devise announces every password check.
+      def doubtful_switch?(data, customer)
+        return false if @announced || !core.acting_as || marker_written?(data) || plugin_switch?(data)
+
+        @logins.arrivals(data, @users.names(data)).include?(customer) && !devise_user?(data, customer)
       end
+
+      # The store extends Devise only in Rails.
+      def devise_user?(data, name) = defined?(DeviseHooks) && @users.warden_user(data, name)&.mapping
 
       def entering(data, names, arrivals)
         found = employee(data)
@@ -178,12 +203,22 @@ module Cloakroom
         before = edits.before
         employee = @users.warden_user(data, roles.employee) || @users.warden_user(before, roles.employee)
         kept = { ImpersonationKeys::EMPLOYEE => employee&.to_a || before[ImpersonationKeys::EMPLOYEE] }
-        with_first_employee(data.merge(kept.compact), roles.employee)
+        wanted = data.merge(kept.compact)
+        doubtful_switch?(data, roles.customer) ? without_marker(wanted) : with_first_employee(wanted, roles.employee)
+      end
+
+      # The session stays the employee's, so that his block ends it. But whoever has logged in must not become him.
+      def without_marker(data)
+        @state.browser.warn("a login during an impersonation may be a switch, so the session stays the " \
+                            "impersonator's, without a way back. Assign his key in a switch, and call begin_login " \
+                            "in a login")
+        announce
+        @keys.without_option(data)
       end
 
       # In a nested impersonation, the application may have written the previous customer.
       def with_first_employee(data, employee)
-        return data unless core.acting_as && own_marker?(data) && own_marker?(edits.before)
+        return data unless core.acting_as && own_marker?(data)
         return data if !marker_written?(data) || marked_user(data, [employee])
 
         announce # A nested key no longer counts as written once it has its old value.

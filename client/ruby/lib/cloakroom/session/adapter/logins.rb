@@ -79,6 +79,18 @@ module Cloakroom
       # The Impersonation::Roles that the session will have, or nil.
       def roles(data = nil) = @impersonation&.roles(data || @contents.data)
 
+      def key_read(key)
+        option = @users.impersonation_keys.option
+        record_impersonator_read if option && key.to_s == option.key
+      end
+
+      # Records that the application has asked for the employee, as it must before it lets him switch customers.
+      def record_impersonator_read
+        @impersonator_read = true
+      end
+
+      def impersonator_read? = @impersonator_read
+
       def keys_written(keys)
         edits.record_written(keys)
         impersonation if keys.any? { |key| @users.impersonation_keys.marker?(key) }

@@ -33,7 +33,10 @@ module Cloakroom
       def user = customer || owner
 
       # The employee who impersonates #user, or nil.
-      def impersonator = (roles.employee if customer)
+      def impersonator
+        @state.logins.record_impersonator_read
+        roles.employee if customer
+      end
 
       def devices
         as_user(otherwise: []) do
