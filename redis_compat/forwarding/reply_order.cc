@@ -58,9 +58,11 @@ bool ReplyOrder::Admit(bool alone) {
 }
 
 void ReplyOrder::RecordRefusal() {
-  constexpr TimeMs kReadAgainMs = 100;  // the time to resume reading a backlog
+  constexpr TimeMs kNextPartMs = 1000;  // the time until a client sends more of its backlog
   refused_ms_ = context_.shard.steady();
-  if (!connection_.reading()) backlog_until_ms_ = refused_ms_ + kReadAgainMs;
+  // The server may read faster than the client sends, so a backlog ends only with a pause.
+  if (!connection_.reading() || refused_ms_ < backlog_until_ms_)
+    backlog_until_ms_ = refused_ms_ + kNextPartMs;
 }
 
 TimeMs ReplyOrder::WaitedBehindMs(ShardId shard) const {

@@ -340,7 +340,22 @@ class BusyNodes {
         if (world_.now_ms() - sent_ms > 7000)
           world_.Problem("a pipeline towards a dead shard takes {} ms", world_.now_ms() - sent_ms);
       });
+    world_.Spawn([this] { SendBacklogInParts(*others_.front()); });
     world_.Sleep(8000);
+  }
+
+  /// The first part is more than the node reads, and the client is slow to send the others.
+  void SendBacklogInParts(const Host& host) {
+    RespClient client(world_);
+    client.GoTo(host);
+    const int64_t sent_ms = world_.now_ms();
+    for (const size_t count : {40U, 1U, 1U}) {
+      const std::vector<Words> part(count, {"SET", "k", std::string(100'000, 'v')});
+      if (client.AskAll(part).back().ok()) world_.Problem("a dead shard has answered");
+      world_.Sleep(300);
+    }
+    if (world_.now_ms() - sent_ms > 7500)
+      world_.Problem("a backlog for a dead shard takes {} ms", world_.now_ms() - sent_ms);
   }
 
   void RunScriptsAtReplica() {
