@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from unittest import mock
 
 import servers
-from apps import NAMESPACE, App, Browser
+from apps import NAMESPACE, PATIENCE, App, Browser
 from matrix import basic
 from on_disk import wait_for
 from places import Place, one_shard
@@ -62,13 +62,15 @@ class Faults(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        """The sessions are prepared at a second worker, which has no short timeout."""
+        """The sessions are prepared at a second worker, which has no short timeout. A browser must
+        outwait it: if a connection closes right after a write, phpredis 5 opens a new one, and
+        waits there for the reply."""
         cls.faults = faults_for(cls.client)
         cls.place = cls.enterClassContext(Place())
         starting = [cls.enterClassContext(contextlib.closing(
             App(cls.folder, cls.place.port, "cloakroom", cls.client, worker=True, timeout_ms=ms,
                 kind=cls.kind)))
-            for ms in (TIMEOUT_MS, 30000)]
+            for ms in (TIMEOUT_MS, PATIENCE * 1000 // 2)]
         cls.app, cls.steady = map(cls.enterClassContext, starting)
         cls.bystanders = {name: cls.prepared(name, "user") for name in ("ann", "bob")}
 
