@@ -29,7 +29,6 @@ def _errors(*names: str) -> tuple[type[Exception], ...]:
 
 
 LOST = _errors("ConnectionError", "TimeoutError")
-TIMEOUTS = _errors("TimeoutError")
 CLIENT_ERRORS = _errors("RedisError", "ValkeyError")
 ERROR_REPLIES = _errors("ResponseError")
 NO_PERMISSION = _errors("NoPermissionError")

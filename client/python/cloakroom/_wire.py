@@ -12,7 +12,7 @@ import inspect
 import itertools
 import os
 import time
-from collections.abc import Callable, Collection, Coroutine, Generator, Mapping, Sequence
+from collections.abc import Callable, Collection, Coroutine, Generator, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
@@ -22,9 +22,9 @@ from ._clock import Age, monotonic
 from ._context import recording_revocation
 from ._errors import BY_CODE, reword, with_remedy
 from ._own_clients import client_for_loop
-from ._redis_py import (ERROR_REPLIES, LOST, REUSES_INTERRUPTED_CONNECTIONS, Resent,
-                        fix_asyncio_hiredis, is_cluster, is_failed_reload, library_of,
-                        look_for_new_primary, stays_with_lost_primary,
+from ._redis_py import (ERROR_REPLIES, LOST, REUSES_INTERRUPTED_CONNECTIONS, Failure, Resent,
+                        classify, fix_asyncio_hiredis, is_cluster, is_failed_reload, is_pool_full,
+                        library_of, look_for_new_primary, stays_with_lost_primary,
                         suspend_retries_while_we_repeat, we_repeat, without_retries)
 
 P = ParamSpec("P")
@@ -182,6 +182,33 @@ class Blocking(Sender, Blocks):
             attempts = attempts or Attempts(client, command, is_raw)
             time.sleep(attempts.pause_after(error, sent_at))
             command = attempts.command
+
+    def _send_all(self, commands: Sequence[Sequence[Arg]]) -> Iterator[Exception]:
+        """Sends writes in one pipeline, and yields their errors. A command that has not run,
+        because the pool is full or its session is moving, is sent again alone, and can wait."""
+        suspend_retries_while_we_repeat()
+        client: Any = self.client
+        earlier = we_repeat.set(True)
+        try:
+            pipeline = client.pipeline(transaction=False)
+            for command in commands:
+                with recording_revocation(command):
+                    _prepare(pipeline, *command)()
+            replies = pipeline.execute(raise_on_error=False)
+        except Exception as error:
+            replies = [error] * len(commands)
+        finally:
+            we_repeat.reset(earlier)
+        for command, reply in zip(commands, replies):
+            if not isinstance(reply, Exception):
+                continue
+            if not is_pool_full(reply) and classify(reply) is not Failure.MOVING:
+                yield self._translated(reply, client, command)
+                continue
+            try:
+                self._send(command)
+            except Exception as error:
+                yield error
 
     def _run(self, plan: Plan[T]) -> T:
         try:

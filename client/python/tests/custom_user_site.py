@@ -4,12 +4,13 @@ Deactivates and deletes the users of a custom model, which needs a process of it
 argument says what `is_active` is."""
 
 import sys
+import threading
 import uuid
 from unittest import mock
 
 import django
 from django.conf import settings
-from django.db import connections, models
+from django.db import connections, models, transaction
 
 port, kind = sys.argv[1:]
 settings.configure(
@@ -26,6 +27,7 @@ with mock.patch("django.contrib.auth.apps.AuthConfig.ready"):
 from django.contrib.auth.base_user import AbstractBaseUser  # noqa: E402
 
 from cloakroom.django import cloakroom  # noqa: E402
+from cloakroom.django._commits import AfterCommit  # noqa: E402
 
 room = cloakroom()
 
@@ -89,3 +91,15 @@ for each in (Member, Proxy, Seller):
     assert ends_login(each, lambda user: user.team.delete()), each
 assert not ends_login(Seller, lambda user: user.delete(keep_parents=True))
 assert not ends_login(Member, archive)
+
+# A commit in another thread or database must not take the changes of an open transaction.
+handled = []
+changes = AfterCommit(lambda items, database: handled.append((items, database)))
+with transaction.atomic():
+    changes.add(1, "default")
+    changes.add(2, "archive")
+    thread = threading.Thread(target=changes.add, args=(3, "default"))
+    thread.start()
+    thread.join()
+    changes.add(4, "default")
+assert handled == [([2], "archive"), ([3], "default"), ([1, 4], "default")], handled

@@ -1,6 +1,7 @@
 """Tests that deactivating or deleting a user ends the logins that Django rejects."""
 
 import contextlib
+import gc
 import pathlib
 import subprocess
 import sys
@@ -16,7 +17,7 @@ from django.contrib.sessions.models import Session
 from django.core import serializers
 from django.db import connection, transaction
 from django.db.models import Value, signals
-from django.test import Client, override_settings
+from django.test import Client, TestCase, override_settings
 from django.test.utils import CaptureQueriesContext
 
 User = auth.get_user_model()
@@ -195,12 +196,82 @@ class AccountsTest(ClockCase, DjangoCase):
             deactivate(user)
         self.assert_sees(None, None)
 
-    def test_commit_waits_for_a_silent_server_only_once(self):
-        ids = [self.logged_in().pk for _ in range(3)]
-        silent = mock.patch("cloakroom.Cloakroom.end_all_devices", side_effect=redis.TimeoutError)
-        with silent as end, self.assertLogs("cloakroom", "WARNING"):
-            User.objects.filter(pk__in=ids).delete()
-        self.assertEqual(end.call_count, 1)
+    def crowd(self, count):
+        """Returns new users, of whom the first and the last are logged in."""
+        first = self.logged_in()
+        User.objects.bulk_create(User(username=f"{first.username}-{n}") for n in range(count - 2))
+        self.logged_in()
+        return User.objects.filter(pk__gte=first.pk).order_by("pk")
+
+    def test_users_of_a_commit_share_queries_and_round_trips(self):
+        def lock(user):
+            user.set_unusable_password()
+            user.save()
+
+        for change, reason, count, batches, reads in (
+                (lambda users: users.delete(), "user deleted", 1100, 3, 3),
+                (lambda users: [*map(transaction.atomic(deactivate), users)], "user deactivated",
+                 20, 1, 1),
+                (lambda users: [*map(lock, users)], "password changed", 20, 1, 0)):
+            users = self.crowd(count)
+            with contextlib.ExitStack() as commit, transaction.atomic():
+                change(users)
+                queries = commit.enter_context(CaptureQueriesContext(connection))
+                sent = commit.enter_context(self.commands())
+                trips = commit.enter_context(mock.patch.object(
+                    self.client.connection_pool, "release",
+                    wraps=self.client.connection_pool.release))
+            selects = [each for each in queries if each["sql"].startswith("SELECT")]
+            self.assertEqual((len(sent), trips.call_count, len(selects)), (count, batches, reads))
+            self.assert_ended(reason)
+
+    def test_savepoint_that_is_rolled_back_counts_for_nothing(self):
+        users = [self.logged_in() for _ in range(5)]
+        ids = [each.pk for each in users]
+        User.objects.filter(pk__in=ids).update(is_active=False)  # The backend rejects them all.
+        gc.disable()
+        self.addCleanup(gc.enable)
+        with transaction.atomic():
+            for number, user in enumerate(users):
+                with contextlib.suppress(KeyError), transaction.atomic():
+                    user.delete()
+                    if number % 2 == 0:
+                        raise KeyError
+        self.assertEqual([len(self.room.devices(id)) for id in ids], [1, 0, 1, 0, 1])
+
+    def test_captured_hooks_leave_earlier_changes_alone(self):
+        other, user = self.logged_in(), self.logged_in()
+        with transaction.atomic():
+            deactivate(other)
+            with TestCase.captureOnCommitCallbacks(execute=True):
+                user.delete()
+            self.assert_ended("user deleted")
+            self.assertEqual(len(self.room.devices(other.pk)), 1)
+
+    def test_request_that_deletes_itself_among_others_goes_on(self):
+        users = self.crowd(3)
+        first = users[0].pk
+        self.visit(lambda request: (request.user.pk, users.delete(),
+                                    request.session.update({"farewell": 1})))
+        self.assertEqual((stored(self.key), self.room.devices(first)), ({"farewell": 1}, []))
+
+    def test_failure_for_one_user_spares_no_other(self):
+        users, replies = self.crowd(4), iter([b"-TRYAGAIN moving\r\n", b"-ERR no\r\n"])
+        first = users[0].pk
+        with (self.tap.calling(lambda _: next(replies, None)),
+              self.assertLogs("cloakroom", "WARNING") as logs):
+            users.delete()
+        self.assertEqual((len(logs.output), self.room.devices(first)), (1, []))
+        self.assert_ended("user deleted")
+
+    def test_commit_tries_an_unreachable_server_only_once(self):
+        for error in (redis.TimeoutError, redis.ConnectionError):
+            users = self.crowd(600)
+            with (mock.patch.object(redis.Connection, "send_packed_command",
+                                    side_effect=error) as send,
+                  self.assertLogs("cloakroom", "WARNING") as logs):
+                users.delete()
+            self.assertEqual((send.call_count, len(logs.output), users.count()), (1, 1, 0))
         self.logged_in().delete()
         self.assert_ended("user deleted")
 

@@ -1,87 +1,21 @@
-"""Listens to the user model. Deactivating or deleting a user ends the logins that Django no longer
-accepts, and a new password goes to _passwords.py.
+"""Listens to the user model. A deactivation or deletion goes to _logouts.py, and a new password to
+_passwords.py."""
 
-The models' signals only tell that it may have happened. After the commit, the authentication
-backends decide, as they would at each session's next request.
-"""
-
-import functools
-import threading
 from typing import Any
 
 from django.apps import apps
 from django.conf import settings
 from django.contrib import auth
-from django.core.exceptions import ObjectDoesNotExist
 from django.db import router
 from django.db.models import Model, signals
 
-from .._errors import warn
 from .._history import USER_DEACTIVATED, USER_DELETED
-from .._redis_py import TIMEOUTS
-from .._replies import named
-from .._updates import request_sessions
-from ._passwords import after_commit, password_saved, watch_unusable_passwords
-from ._session import SessionStore
-from ._settings import configured, is_engine, option
+from ._logouts import Change, end_after_commit
+from ._passwords import password_saved, watch_unusable_passwords
+from ._settings import is_engine, option
 
 _WAS_ACTIVE = "_cloakroom_was_active"  # An attribute of a user, from `pre_save` to `post_save`.
 _FALSE_TEXTS = ("f", "False", "0")  # What a BooleanField stores as false.
-
-
-class _Timeouts(threading.local):
-    """Lets a commit that has deleted many users wait for a silent server only once."""
-    count = 0
-
-
-_timeouts = _Timeouts()
-
-
-def _rejects(backend: Any, id: object, database: str) -> bool:
-    # Imported late, because Django's apps must be loaded first.
-    from django.contrib.auth.backends import ModelBackend
-
-    if not hasattr(backend, "get_user"):  # It only grants permissions.
-        return True
-    if type(backend).get_user is not ModelBackend.get_user:
-        try:
-            return backend.get_user(id) is None
-        except ObjectDoesNotExist:
-            return True
-    # ModelBackend itself may read from a replica that does not have the change yet.
-    user = auth.get_user_model()._default_manager.using(database).filter(pk=id).first()
-    return user is None or not backend.user_can_authenticate(user)
-
-
-def _end_by_backend(user: str, backends: set[str], reason: str) -> None:
-    client, store, _ = configured()
-    for device in client.devices(user):
-        found = named(client.send("SESSION.READ", client.namespace, user, device.handle) or ())
-        data = store.codec.data(named(found.get("fields", ())))
-        if data.get(auth.BACKEND_SESSION_KEY) in backends:
-            client.end_device(user, device.handle, reason=reason)
-
-
-def _end_logins(id: object, database: str, reason: str, timeouts_before: int) -> None:
-    if _timeouts.count != timeouts_before:
-        return
-    user = str(id)
-    try:
-        paths = set(settings.AUTHENTICATION_BACKENDS)
-        rejecting = {path for path in paths if _rejects(auth.load_backend(path), id, database)}
-        if rejecting == paths:
-            configured()[0].end_all_devices(user, reason=reason)
-        elif rejecting:
-            _end_by_backend(user, rejecting, reason)
-    except Exception as error:  # The change is committed, and Django itself rejects the logins.
-        _timeouts.count += isinstance(error, TIMEOUTS)
-        warn(f"Cannot end a user's sessions ({reason})", error)
-        return
-    for session in request_sessions(user):
-        if isinstance(session, SessionStore) and session._core.can_send_cookie:
-            backend = session._core.stored().get(auth.BACKEND_SESSION_KEY)
-            if rejecting == paths or backend in rejecting:
-                session._continue_anonymously()
 
 
 def _id_of(user: Any) -> object:
@@ -115,19 +49,14 @@ def _user_saving(instance: Any, raw: bool, using: str, update_fields: Any, **_: 
         vars(instance)[_WAS_ACTIVE] = rows.values_list("is_active", flat=True).first()
 
 
-def _end_after_commit(user: Any, database: str, reason: str) -> None:
-    end = functools.partial(_end_logins, _id_of(user), database, reason, _timeouts.count)
-    after_commit(end, database)
-
-
 def _saved(instance: Any, using: str, **_: Any) -> None:
     if vars(instance).pop(_WAS_ACTIVE, False):
-        _end_after_commit(instance, using, USER_DEACTIVATED)
+        end_after_commit(Change(_id_of(instance), USER_DEACTIVATED), using)
 
 
 def _user_deleted(instance: Any, using: str, **_: Any) -> None:
     if _has_logins(using):
-        _end_after_commit(instance, using, USER_DELETED)
+        end_after_commit(Change(_id_of(instance), USER_DELETED), using)
 
 
 def _watch(sender: Any, **_: Any) -> None:

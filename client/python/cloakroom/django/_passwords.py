@@ -2,49 +2,25 @@
 Saving an unusable one only logs them out."""
 
 import functools
-from collections.abc import Callable
 from typing import Any
 
 from django.contrib import auth
-from django.db import transaction
 
 from .._clock import monotonic
-from .._errors import Error, warn
 from .._history import PASSWORD_CHANGED
-from .._redis_py import CLIENT_ERRORS
 from .._updates import request_sessions
+from ._logouts import Change, end_after_commit
 from ._session import NewPassword, SessionStore
-from ._settings import cloakroom, is_engine, option
+from ._settings import is_engine, option
 from ._visit import auth_id, record_password_check
 
-_STORE_ERRORS: tuple[type[Exception], ...] = (Error, *CLIENT_ERRORS)
 _UNUSABLE = "_cloakroom_unusable"  # An attribute of a user: the unsaved hash that nothing matches.
-
-
-def after_commit(action: Callable[[], None], database: str) -> None:
-    """With autocommit turned off, Django accepts a callback only inside of an atomic block."""
-    if transaction.get_autocommit(database):
-        action()
-        return
-    with transaction.atomic(database, savepoint=False):
-        transaction.on_commit(action, database)
 
 
 def _own_sessions(user: str) -> list[SessionStore]:
     """Finds the current request's sessions, which stay logged in. The signal has no request."""
     return [each for each in request_sessions() if isinstance(each, SessionStore)
             and each._core.user and each._core.stored().get(auth.SESSION_KEY) == user]
-
-
-def _end_other_devices(user: str) -> None:
-    own = next((each for each in request_sessions(user)
-                if isinstance(each, SessionStore) and each._core.can_send_cookie), None)
-    try:
-        cloakroom().end_all_devices(user, keep=None if own is None else own._core.token,
-                                    reason=PASSWORD_CHANGED)
-    except _STORE_ERRORS as error:
-        # A warning is enough, because Django itself rejects sessions with the old password hash.
-        warn("Cannot end a user's other sessions after a password change", error)
 
 
 @functools.cache
@@ -82,7 +58,7 @@ def password_saved(instance: Any, created: bool, using: str, update_fields: Any,
     # End the other sessions only if Django is certain to reject them.
     if (type(instance).get_session_auth_hash is AbstractBaseUser.get_session_auth_hash
             and option("USER") == auth.SESSION_KEY):
-        after_commit(lambda: _end_other_devices(user), using)
+        end_after_commit(Change(user, PASSWORD_CHANGED), using)
 
 
 def keep_later_hash(session: SessionStore) -> None:
