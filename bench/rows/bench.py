@@ -18,7 +18,6 @@ import cluster_rows
 import collection_rows
 import command_rows
 import durability_rows
-import express_rows
 import failover_rows
 import friend_rows
 import id_rows
@@ -35,20 +34,20 @@ import script_rows
 import shard_rows
 import shop_rows
 import site_rows
-import spring_rows
 import summary_rows
 import throughput_rows
 import tls_rows
 import user_rows
-import web_rows
 from context import Context
 from logins import rows as login_rows
+from pages import go_pages, java_pages, node_pages, php_pages, python_pages, ruby_pages
 
 # A file of rows for each kind of question.
-ROW_FILES = [command_rows, collection_rows, script_rows, large_rows, throughput_rows, express_rows,
-             web_rows, spring_rows, tls_rows, memory_rows, login_rows, pack_rows, pause_rows,
-             durability_rows, replication_rows, cluster_rows, shard_rows, summary_rows, scale_rows,
-             id_rows, user_rows, friend_rows, shop_rows, site_rows, failover_rows]
+PAGE_FILES = [node_pages, php_pages, python_pages, ruby_pages, go_pages, java_pages]
+ROW_FILES = [command_rows, collection_rows, script_rows, large_rows, throughput_rows, *PAGE_FILES,
+             tls_rows, memory_rows, login_rows, pack_rows, pause_rows, durability_rows,
+             replication_rows, cluster_rows, shard_rows, summary_rows, scale_rows, id_rows,
+             user_rows, friend_rows, shop_rows, site_rows, failover_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 3
 # The page compares with both of these, in this version or a later one.

@@ -23,12 +23,12 @@ from production_sites import ACCOUNT, ProductionCluster, ProductionSentinelSite
 from row import Row
 from site_rows import NO_TIMED_SNAPSHOTS, PRODUCTION, UNPINNED
 from turns import Figures
-from web_rows import WEB
 
 sys.path.insert(0, str(peers.ROOT / "tests" / "stores"))
 
 from apps import HERE, App, Browser, description  # noqa: E402
 
+WEB = pathlib.Path(__file__).with_name("web")
 PAGES_A_SECOND = 10  # at each site
 BEFORE_S = 2
 AFTER_S = 8

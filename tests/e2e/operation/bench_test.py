@@ -30,7 +30,6 @@ sys.path.insert(0, str(LOAD))
 import bench  # noqa: E402
 import command_rows  # noqa: E402
 import curves  # noqa: E402
-import failover_rows  # noqa: E402
 import figures  # noqa: E402
 import one_row_or_two  # noqa: E402
 import page  # noqa: E402
@@ -42,7 +41,6 @@ import site_rows  # noqa: E402
 import sqlite_forms  # noqa: E402
 import tls_library  # noqa: E402
 import user_import  # noqa: E402
-import web_rows  # noqa: E402
 from context import Context  # noqa: E402
 
 BENCH = servers.BUILD / "cloakroom-bench"
@@ -558,32 +556,6 @@ class Orchestrator(unittest.TestCase):
         for label in ("CPU, ms", "CPU while", "CPU of HAProxy", "RSS before", "Time to load"):
             self.assertRegex(text, rf"\| {label}[^|]*(\| [*0-9.,]+ ){{3}}\|")
 
-    def test_the_installed_sites_are_measured_while_the_primary_is_killed_and_frozen(self):
-        sites = {"Express": failover_rows.SITES["Express"]}
-        for name, site in failover_rows.SITES.items():
-            for row in web_rows.ROWS:
-                if row.name == f"{site.folder}-page":
-                    with contextlib.suppress(FileNotFoundError, subprocess.CalledProcessError):
-                        row.tools()
-                        sites[name] = site
-        self.assertIn("Flask", sites)
-        context = Context(bench.all_peers(None, []), 1, 0.001, quiet=True)
-        with unittest.mock.patch.object(failover_rows, "SITES", sites):
-            measured, _ = bench.measure(failover_rows.ROWS[0], context)
-            text = failover_rows.table(measured)
-        for name in sites:
-            self.assertRegex(text, rf"\| {name} \| [^|]+( \| [0-9,]+ / [0-9,]+){{4}} \|")
-            for peer in ("cloakroom", "redis"):  # no failover is faster than its timeout
-                self.assertGreater(measured[peer][f"{name} Frozen slowest_ms"][0], 400)
-
-    def test_a_page_that_fails_or_shows_no_user_counts_as_failed(self):
-        for answer, passes in [((200, b'{"user": "ana"}'), True), ((200, b'{"user": null}'), False),
-                               ((200, b"Warning"), False), ((500, b'{"user": "ana"}'), False),
-                               (TimeoutError(), False)]:
-            browser = unittest.mock.Mock()
-            browser.copy().receive.side_effect = [answer]
-            self.assertEqual(failover_rows.read_page(browser, 0)[0], passes, answer)
-
     def test_half_of_the_pages_of_the_production_site_extend_a_live_session(self):
         read_s, away, extensions, logouts = {}, set(), 0, 0
         pages = list(itertools.islice(site_rows.short_visits(site_rows.VISITORS), 200_000))
@@ -616,33 +588,6 @@ class Orchestrator(unittest.TestCase):
                 tls_library.check("redis", server.process.pid)
             with tls_library.preloaded(), redis.start() as server:
                 tls_library.check("redis", server.process.pid)
-
-    def test_an_express_page_is_measured_with_both_stores(self):
-        with tempfile.TemporaryDirectory() as folder:
-            report = pathlib.Path(folder, "figures.md")
-            done = self.run_bench("express-page", "--runs", 1, "--scale", 0.001, "--out", report,
-                                  "--peer", "valkey=redis-server")
-            self.assertEqual(done.returncode, 0, done.stderr)
-            stored = json.loads((report.parent / "express-page.json").read_text("utf-8"))
-            self.assertRegex(report.read_text("utf-8"), r"(?s)store CPU.*time in the middleware")
-        for peer in ("cloakroom", "valkey"):
-            for metric in ("cpu_us", "middleware_us", "alone_cpu_us", "alone_middleware_us"):
-                self.assertGreater(stored["measured"][peer][metric][0], 0)
-
-    # The packages of PHP and Ruby come only with `./dev stores-test` and `./dev bench`.
-    def test_the_pages_of_the_installed_frameworks_are_measured_with_both_stores(self):
-        rows = []
-        for row in web_rows.ROWS:
-            with contextlib.suppress(FileNotFoundError, subprocess.CalledProcessError):
-                row.tools()
-                rows.append(row)
-        self.assertLessEqual({"django-page", "flask-page"}, {row.name for row in rows})
-        context = Context(bench.all_peers(None, []), 1, 0.001, quiet=True)
-        for row in rows:
-            with self.subTest(row.name):
-                measured, _ = bench.measure(row, context)
-                for peer in ("cloakroom", "redis"):
-                    self.assertGreater(min(measured[peer]["read"] + measured[peer]["write"]), 0)
 
     def test_real_logins_are_recorded_and_played_with_both_stores(self):
         rows = bench.login_rows

@@ -1,0 +1,5 @@
+"""The rows of the session stores for Ruby."""
+
+from row import Row
+
+ROWS: list[Row] = []
