@@ -3,8 +3,10 @@
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
+const { promisify } = require('node:util');
 const { CloakroomStore, DropInStore } = require('cloakroom-session');
 const { Sessions } = require('cloakroom-session/core');
+const { Passport } = require('passport');
 const { record } = require('../lib/link');
 const { connect } = require('./server');
 const { call, codeOf, inTurn, login, put, read, renew, site, user } = require('./site');
@@ -61,6 +63,44 @@ for (const Store of [CloakroomStore, DropInStore]) {
     }
     assert.equal(await store.endAllDevices('sam'), 1);
   });
+
+  for (const impersonator of ['employee', { key: 'employee', id: String }]) {
+    const name = `${Store.name}, ${typeof impersonator} option`;
+    const ofPassport = { impersonator, user: (data) => data.passport?.user };
+    const keepEmployee = (req) => { req.session.employee ??= req.user; };
+    const acting = [login('sam'), inTurn(keepEmployee, login('ana'))];
+
+    test(`${name}: a login that has read the key goes on to the next customer`, async (t) => {
+      const { after, send, store } = await start(t, ofPassport);
+      const sam = await after(...acting);
+      const handleOfSam = async () => (await store.devices('sam'))[0]?.handle;
+      const first = await handleOfSam();
+      await sam.run(inTurn(keepEmployee, login('bob')));
+      assert.deepEqual(await sam.run(read), { employee: 'sam', passport: { user: 'bob' } });
+      assert.deepEqual([await handleOfSam(), await store.devices('bob')], [first, []]);
+      if (impersonator.id) {
+        await sam.run(inTurn(keepEmployee, login('eva'), put({ employee: 'bob' })));
+        assert.deepEqual(await sam.run(read), { employee: 'sam', passport: { user: 'eva' } });
+      }
+      await send('SESSION.BLOCK', 'shop', 'sam');
+      assert.deepEqual(await sam.run(read), {});
+    });
+
+    test(`${name}: an announced login is her own, even if the key was read`, async (t) => {
+      const { after, store } = await start(t, ofPassport);
+      const passport = new Passport();
+      passport.serializeUser((who, done) => done(null, who));
+      const strategy = { authenticate() { this.success('bob'); } };
+      const byStrategy = promisify(passport.authenticate(strategy, { keepSessionInfo: true }));
+      for (const page of [inTurn(keepEmployee, byStrategy),
+        inTurn(keepEmployee, (req) => store.beginLogin(req), login('bob')),
+        inTurn((req) => req.sessionID, login('bob'))]) {
+        const bob = await after(...acting, page);
+        assert.deepEqual(await bob.run(read), { passport: { user: 'bob' } });
+        assert.deepEqual(await store.devices('sam'), []);
+      }
+    });
+  }
 
   test(`${Store.name}: a revocation wins over a request that is about to enter`, async (t) => {
     const { after, send, store } = await start(t);

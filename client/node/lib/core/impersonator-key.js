@@ -35,6 +35,8 @@ class ImpersonatorKey {
   #findId;
   #warn;
   #hasWarned = false;
+  /** The watched sessions whose key the application has read or assigned. @type {WeakSet<Data>} */
+  #used = new WeakSet();
 
   /** @param {{impersonator?: unknown, warn?: (message: string) => void}} options */
   constructor({ impersonator, warn = console.warn }) {
@@ -56,7 +58,37 @@ class ImpersonatorKey {
 
   /** Returns a copy of the marker. @param {Data} data @returns {unknown} */
   markerIn(data) {
-    return this.#leaf === undefined ? undefined : asStored(this.#holderIn(data)?.[this.#leaf]);
+    if (this.#leaf === undefined) return undefined;
+    const wasUsed = this.#used.has(data);
+    const marker = this.#holderIn(data)?.[this.#leaf];
+    if (!wasUsed) this.#used.delete(data); // The store's own read does not count.
+    return asStored(marker);
+  }
+
+  /**
+   * Begins to notice uses of an impersonated session's key, and forgets earlier ones.
+   * @param {Data | undefined} session
+   */
+  watch(session) {
+    const { key } = this;
+    if (!session || !key || !Object.hasOwn(session, key)) return;
+    let value = session[key];
+    Object.defineProperty(session, key, {
+      get: () => {
+        this.#used.add(session);
+        return value;
+      },
+      set: (given) => {
+        this.#used.add(session);
+        value = given;
+      },
+    });
+    this.#used.delete(session);
+  }
+
+  /** Whether the application has used the key since `watch`. @param {Data} session */
+  wasUsed(session) {
+    return this.#used.has(session);
   }
 
   /** @param {Data} data @param {unknown} marker */

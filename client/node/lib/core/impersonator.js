@@ -52,11 +52,25 @@ class Impersonator extends ImpersonatorKey {
   }
 
   /**
+   * Whether Passport's login takes the employee to the next customer, although it finds the key
+   * unchanged. A site must look him up before it lets him switch. Each `passport.authenticate`
+   * calls `watch` again, so a read before a strategy's login does not count.
+   * @param {Data} session @param {Identity} previous the request's last login
+   * @param {{keepSessionInfo?: unknown}} [options] those of `req.login`
+   */
+  goesOn(session, previous, options) {
+    return Boolean(options?.keepSessionInfo) && this.wasUsed(session)
+      && this.hasMarker(session, previous.marker);
+  }
+
+  /**
    * Whether Passport's login must wait for the next save, because a plugin may still write the key.
    * @param {Identity} identity according to the login's data @param {string} owner the session's
+   * @param {boolean} goesOn the result of `goesOn`
    */
-  delaysLogin({ user, actingAs }, owner) {
-    return this.hasFunction && !actingAs && user !== '' && owner !== '' && user !== owner;
+  delaysLogin({ user, actingAs }, owner, goesOn) {
+    const isOverAnother = !actingAs && user !== '' && owner !== '' && user !== owner;
+    return this.hasFunction && (isOverAnother || goesOn);
   }
 
   /**

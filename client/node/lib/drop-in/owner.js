@@ -25,7 +25,7 @@ async function ownerOf(request, read, write) {
   if (impersonator.key === undefined) return { user: named, previous, isLogin };
   const data = await records.decode(write.fields);
   const identity = impersonator.identify(named, data, previous,
-    isLogin && login !== PassportLogin.DELAYED);
+    isLogin && login !== PassportLogin.DELAYED && !request.goesOn);
   // @fastify/passport regenerates the session with its old user, and only then sets the new one.
   // That must not store a login of the customer, which would count toward her session limit.
   if (write.restarts && read?.actingAs && identity.user === read.actingAs) {
@@ -69,13 +69,13 @@ async function metaOfLogin({ request, base, user, actingAs, previous, isLogin, w
  * @param {RequestState} request @param {any} session
  */
 function delayLogin(request, session) {
-  const { lastLogin, passportLogin, records } = request;
+  const { goesOn, lastLogin, passportLogin, records } = request;
   const { impersonator } = records;
   if (passportLogin !== PassportLogin.RUNNING || !impersonator.hasFunction) return false;
   try {
     const data = records.ownDataOf(session);
-    const identity = impersonator.identify(records.userIn(data), data, lastLogin, true);
-    if (!impersonator.delaysLogin(identity, lastLogin.user)) return false;
+    const identity = impersonator.identify(records.userIn(data), data, lastLogin, !goesOn);
+    if (!impersonator.delaysLogin(identity, lastLogin.user, goesOn)) return false;
     impersonator.correct(session, identity);
   } catch {
     return false; // Saving the session will report the error.
@@ -89,15 +89,19 @@ function delayLogin(request, session) {
  * @param {any} req @param {RequestState} request
  */
 function watchPassport(req, request) {
+  const { impersonator } = request.records;
   let manager = req._sessionManager;
   const logIn = (/** @type {any[]} */ ...args) => {
     const callback = args.pop();
     request.passportLogin = PassportLogin.RUNNING;
+    request.goesOn = !request.hasBegunLogin
+      && impersonator.goesOn(req.session, request.lastLogin, args[2]);
     manager.logIn(...args, (/** @type {unknown} */ error) => {
       const isUnsaved = request.passportLogin === PassportLogin.RUNNING;
       if (isUnsaved && !delayLogin(request, req.session)) {
         request.passportLogin = PassportLogin.UNSAVED;
       }
+      request.goesOn = false;
       callback(error);
     });
   };
@@ -106,6 +110,7 @@ function watchPassport(req, request) {
     get: () => manager && Object.assign(Object.create(manager), { logIn }),
     set(given) {
       manager = given;
+      if (request.lastLogin.actingAs) impersonator.watch(req.session);
     },
   });
 }

@@ -42,6 +42,8 @@ class RequestState {
   sentUser = '';
   /** @type {typeof PassportLogin[keyof PassportLogin]} */
   passportLogin = PassportLogin.NONE;
+  /** Whether Passport's running login takes the employee to the next customer. */
+  goesOn = false;
   /** The session before the request's first save. @type {Read | undefined} */
   beforeSaves;
   /** Whether the request has destroyed or regenerated its session. */
@@ -78,13 +80,13 @@ class RequestState {
 
   /**
    * Whether the application has changed the impersonator's key of a login, as it does to begin or
-   * end an impersonation.
+   * end an impersonation, or goes on to the next customer.
    * @param {string} id @param {any} session
    */
   isSwitching(id, session) {
     const read = this.reads.get(id);
     if (!read?.user || read.isRevoked || this.hasBegunLogin) return false;
-    return !this.records.impersonator.hasMarker(session, read.marker);
+    return this.goesOn || !this.records.impersonator.hasMarker(session, read.marker);
   }
 
   /**

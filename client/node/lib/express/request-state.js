@@ -40,6 +40,8 @@ class RequestState {
   #hasLoggedOut = false;
   /** Whether Passport's login is running. */
   #isLoggingIn = false;
+  /** Whether Passport's latest login takes the employee to the next customer. */
+  #goesOn = false;
   /**
    * What the request has read, until it regenerates the session or logs in or out.
    * @type {import('../core/fields').Fields | undefined}
@@ -218,7 +220,8 @@ class RequestState {
   /** @param {Data} data */
   #identityOf(data) {
     const named = this.site.userOf(data);
-    const isLogin = this.#eventFor(named) === Announced.LOGIN;
+    const isLogin = this.#eventFor(named) === Announced.LOGIN
+      && !(this.#isLoggingIn && this.#goesOn);
     return this.site.impersonator.identify(named, data, this.#lastLogin, isLogin);
   }
 
@@ -299,7 +302,8 @@ class RequestState {
     try {
       const data = snapshot(session);
       const identity = this.#identityOf(data);
-      if (this.#isLoggingIn && this.site.impersonator.delaysLogin(identity, this.core.user)) {
+      if (this.#isLoggingIn
+        && this.site.impersonator.delaysLogin(identity, this.core.user, this.#goesOn)) {
         this.#delayLogin(identity);
         return;
       }
@@ -326,7 +330,7 @@ class RequestState {
     }
   }
 
-  /** Leaves Passport's login to the next save, and removes a key that it has kept.
+  /** Leaves Passport's login to the next save, and removes a key that it has merely kept.
    * @param {Identity} identity */
   #delayLogin(identity) {
     this.site.impersonator.correct(this.req.session, identity);
@@ -408,9 +412,12 @@ class RequestState {
    * Runs and saves a Passport login.
    * @param {(done: Callback) => void} logIn Passport's own login, which saves the session only in
    *   version 0.6 and later
+   * @param {{keepSessionInfo?: unknown}} [options] those of `req.login`
    */
-  async login(logIn) {
+  async login(logIn, options) {
     if (!this.#canSetCookie()) throw noCookie('a login');
+    this.#goesOn = !this.scope.hasBegunLogin
+      && this.site.impersonator.goesOn(this.req.session, this.#lastLogin, options);
     this.#event = Announced.LOGIN;
     this.#isLoggingIn = true;
     try {

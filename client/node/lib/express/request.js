@@ -104,7 +104,7 @@ const ACCESSORS = {
       if (!manager || !this.session) return manager;
       const logIn = (/** @type {any[]} */ ...args) => {
         const callback = args.pop();
-        answer(stateOf(this).login((done) => manager.logIn(...args, done)), callback);
+        answer(stateOf(this).login((done) => manager.logIn(...args, done), args[2]), callback);
       };
       const logOut = (/** @type {any[]} */ ...args) => {
         stateOf(this).announceLogout();
@@ -114,6 +114,8 @@ const ACCESSORS = {
     },
     set(manager) {
       this[MANAGER] = manager;
+      const { core, site } = stateOf(this);
+      if (core.actingAs) site.impersonator.watch(this.session);
     },
   },
 };
