@@ -139,6 +139,7 @@ class DeviceCalls:
         call this between a password check and its login."""
         core = self._core
         core.context.restart(None)
+        core.has_announced_login = True
         # If the data of an ended login stayed, assigning the same user would change nothing.
         may_log_in_again = self._logs_in_by_data() and core.user and core.can_send_cookie
         if may_log_in_again and self._users_data():

@@ -6,6 +6,9 @@ option `impersonator` only tells a switch from a login:
 
 - The request has assigned the key, and the data names a user: he enters.
 - The key is gone, and the data names the employee again: he leaves.
+- The request has only read the key, as a site must before it lets him switch, and the data names a
+  customer: this is a *doubtful switch*, because it may also be her own login. Unless the request
+  announces a login, the session stays his, but loses the key.
 - Any other change of the user is a login or logout, and removes the key.
 
 Plugins assign their key after the framework's login. So if the option has a function, a login over
@@ -13,12 +16,13 @@ another user's session is *deferred*: the adapter stores it with the next save.
 """
 
 import contextlib
+import functools
 import inspect
 from collections.abc import Collection
 from typing import Any
 
 from ._codec import Data
-from ._errors import Blocked, NoSession, Replaced, Revoked, SessionLimit, UserMismatch
+from ._errors import Blocked, NoSession, Replaced, Revoked, SessionLimit, UserMismatch, log
 from ._format import PRIVATE
 from ._login import Login
 from ._replies import ACTING_AS, named
@@ -32,6 +36,8 @@ class Impersonation(Login):
     """The part of a request's session that begins and ends impersonations."""
 
     has_assigned_impersonator = False  # Whether the request has set the key, even to its old value.
+    has_read_impersonator = False  # Whether the application has read the key on a customer's pages.
+    has_announced_login = False  # Whether it has called `begin_login` or `reauth`.
     is_login_deferred = False
 
     def log_out(self, keep: Data | None = None) -> Plan[None]:
@@ -54,6 +60,13 @@ class Impersonation(Login):
     def changes_impersonator(self, data: Data) -> bool:
         key = self.store.impersonator
         return key is not None and (self.has_assigned_impersonator or self.changes_key(key, data))
+
+    def is_doubtful_switch(self, data: Data) -> bool:
+        """Whether a login of the data's user would be one."""
+        if not self.has_read_impersonator or self.has_announced_login or not self.acting_as:
+            return False
+        return (self.store.impersonator in data and not self.changes_impersonator(data)
+                and self.store.user_of(data) != self.user)
 
     @property
     def may_defer_login(self) -> bool:
@@ -89,7 +102,11 @@ class Impersonation(Login):
         user = self.store.user_of(data) if key else ""
         if key is None or not user:
             return False
+        if self.acting_as:
+            data = dict(data)  # The store's own reads must not reach WatchesReads.
         has_changed_user = is_login or user != self._saved.user_in_data
+        if self.is_doubtful_switch(data):
+            return has_changed_user
         if employee := self._entering_user(data):
             return has_changed_user or employee != self.user
         is_gone = is_blank(data.get(key)) or self.changes_impersonator(data)
@@ -129,6 +146,11 @@ class Impersonation(Login):
             self.store.copy_impersonator({}, data)
         elif employee and employee != self.user:
             self.store.copy_impersonator(self.stored(), data)  # The first employee stays.
+        elif self.is_doubtful_switch(data):
+            self.store.copy_impersonator({}, data)  # Whoever has logged in must not become him.
+            log().warning("A login during an impersonation may be a switch, so the session stays "
+                          "the impersonator's, without a way back. Assign his key in a switch, and "
+                          "call begin_login() in a login")
         leftovers = (yield from self._stored_keys()) - data.keys() if replaces_data else set()
         yield from self._rotate_to(user, data, leftovers)
 
@@ -204,6 +226,42 @@ class WatchesImpersonator:
     def _note_assignment(self, key: str) -> None:
         if key == self._core.store.impersonator and key is not None:
             self._core.has_assigned_impersonator = True
+
+    def _watch_reads(self) -> None:
+        """Mixes WatchesReads into an impersonated session. All others keep their faster reads."""
+        core = self._core
+        if core.acting_as and core.store.impersonator and not isinstance(self, WatchesReads):
+            base: type = type(self)
+            self.__class__ = _watching_reads(base)
+
+
+class WatchesReads:
+    """A mixin for a session object that notices when the application looks the employee up."""
+
+    _core: Any
+
+    def __contains__(self, key: object) -> Any:
+        return self._reading(key).__contains__(key)
+
+    def __getitem__(self, key: str) -> Any:
+        return self._reading(key).__getitem__(key)
+
+    def get(self, key: str, *args: Any, **kwargs: Any) -> Any:
+        return self._reading(key).get(key, *args, **kwargs)
+
+    @property
+    def impersonator(self) -> Any:
+        return self._reading(self._core.store.impersonator).impersonator
+
+    def _reading(self, key: object) -> Any:
+        if key == self._core.store.impersonator:
+            self._core.has_read_impersonator = True
+        return super()
+
+
+@functools.cache
+def _watching_reads(base: type) -> Any:
+    return type(base.__name__, (WatchesReads, base), {})
 
 
 def checked_impersonator(option: object, reserved: Collection[object],

@@ -224,6 +224,7 @@ class _Session(DeviceCalls):
         """Logs the same user in again, as after a second factor. The old id ends at once. Raises
         like `login`, and NoSession if there is no session or its login has ended."""
         self._core.require_store()
+        self._core.has_announced_login = True
         has_new_id = yield from self._save_user()
         if not has_new_id:
             self._core.auth_at = None

@@ -1,8 +1,11 @@
 """Tests of impersonation beyond those in tests/stores. current/hijack_test.py has django-hijack."""
 
 import asyncio
+import inspect
+import itertools
 import unittest
 from datetime import datetime, timezone
+from operator import methodcaller
 
 import flask_login
 from clients import ClockCase, example, in_another_request
@@ -14,8 +17,10 @@ from django_site import ANA, BOB, DjangoCase, SessionStore, request_with
 from flask import session
 from flask_site import FlaskCase, User, who
 from starlette.requests import Request
+from starlette.responses import Response
 
 from cloakroom import AsyncSessions, AsyncWatcher, Blocked, NoSession, Sessions, UserMismatch
+from cloakroom.asgi import SessionMiddleware
 
 SAM = auth.get_user_model().objects.create_user("sam")
 
@@ -184,6 +189,46 @@ class FlaskTest(ClockCase, FlaskCase):
             self.assertEqual((self.visit(who), self.acting_as("sam"), self.acting_as("ana")),
                              ("ana", ["ana"], []))
 
+    def test_login_that_has_read_the_key_stays_his_without_a_way_back(self):
+        reads = (lambda: "impersonator" in session, lambda: session.get("impersonator"),
+                 lambda: session["impersonator"], lambda: session.impersonator,
+                 lambda: ("impersonator" in session, flask_login.logout_user()))
+        for option, read in itertools.product(("impersonator", ("impersonator", str)), reads):
+            self.configure(impersonator=option)
+            self.log_in()
+            self.enter()
+            with self.assertLogs("cloakroom") as logs:
+                self.visit(lambda: (read(), flask_login.login_user(User("bob"))))
+            self.assertIn("without a way back", logs.output[0])
+            self.visit(self.views["stop_impersonating"])
+            self.assertEqual((self.visit(who), self.acting_as("sam"), self.acting_as("bob")),
+                             ("bob", ["bob"], []))
+
+    def test_key_that_is_read_before_the_login_and_assigned_after_it_keeps_the_way_back(self):
+        self.configure(impersonator=("impersonator", str))
+        self.log_in()
+        self.enter()
+        self.visit(lambda: (session.get("impersonator"), flask_login.login_user(User("bob")),
+                            session.__setitem__("impersonator", "ana")))
+        self.visit(self.views["stop_impersonating"])
+        self.assertEqual((self.visit(who), self.acting_as("sam")), ("sam", [None]))
+
+    def test_announced_login_is_her_own_even_if_the_key_was_read(self):
+        for announce in (lambda: session.begin_login(), lambda: session.clear(),
+                         lambda: session.pop("impersonator")):
+            self.log_in()
+            self.enter()
+            self.visit(lambda: (announce(), session.get("impersonator"),
+                                flask_login.login_user(User("bob"))))
+            self.assertEqual((self.acting_as("sam"), self.acting_as("bob")), ([], [None]))
+
+    def test_logout_holds_after_the_key_was_read(self):
+        self.log_in()
+        self.enter()
+        self.visit(lambda: (session.get("impersonator"), flask_login.logout_user()))
+        self.assertEqual((self.visit(who), self.acting_as("sam")), (None, []))
+        self.assertIsNone(self.visit(lambda: session.get("impersonator")))
+
     def test_way_back_from_an_impersonation_in_her_own_login_ends_with_his_revocation(self):
         for is_revoked in (False, True):
             self.configure()
@@ -220,6 +265,42 @@ class CoreTest(ClockCase, unittest.IsolatedAsyncioTestCase):
             self.assertEqual((opened.user, opened.impersonator), (customer, "sam"))
         await views["stop_impersonating"](request)
         self.assertEqual((opened.user, opened.impersonator), ("sam", None))
+
+    async def test_asgi_login_that_has_read_the_key_stays_his_unless_it_is_announced(self):
+        async def visit(*steps):
+            async def endpoint(scope, receive, send):
+                for step in steps:
+                    if inspect.isawaitable(result := step(scope["session"])):
+                        await result
+                await Response()(scope, receive, send)
+
+            async def send(message):
+                for name, value in message.get("headers", ()):
+                    if name == b"set-cookie":
+                        headers[:] = [(b"cookie", value.partition(b";")[0])]
+
+            app = SessionMiddleware(endpoint, self.client, self.room.namespace, user="user",
+                                    impersonator="by")
+            await app({"type": "http", "method": "GET", "path": "/", "headers": headers[:]},
+                      None, send)
+
+        def put(**data):
+            return lambda opened: opened.update(data)
+
+        def read(opened):
+            return "by" in opened
+
+        for steps, expected in (((read, put(user="bob")), ["bob"]), ((put(user="bob"),), []),
+                                ((read, methodcaller("begin_login"), put(user="bob")), []),
+                                ((read, methodcaller("clear"), put(user="bob")), []),
+                                ((read, put(user="bob"), methodcaller("reauth")), [])):
+            headers = []
+            await visit(put(user="sam"))
+            await visit(put(user="ana", by="sam"))
+            await visit(*steps)
+            self.assertEqual(self.acting_as("sam"), expected)
+            await visit(lambda opened: self.assertEqual(opened, {"user": "bob"}),
+                        methodcaller("logout"))
 
     def test_key_tells_a_switch_from_a_login_where_the_data_names_the_user(self):
         sessions = self.sessions(user="user", impersonator="by")

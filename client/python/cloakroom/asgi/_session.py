@@ -118,6 +118,7 @@ class Session(AsyncSession, WatchesImpersonator, dict[str, Any]):
 
     def _set_data(self, stored: Data) -> None:
         super()._set_data(stored)
+        self._watch_reads()
         if self._core.socket_access and self.get(LOGIN_KEY) and not self._core.user:
             self._core.socket_access.has_login_in_data = True
 

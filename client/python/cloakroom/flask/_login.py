@@ -166,7 +166,9 @@ class RememberMe:
     def logged_in(self) -> None:
         """Stores the login within `login_user`, where the view can still catch a refusal, unless a
         plugin may still set its key."""
-        if self._is_switch() or not self._session._core.defer_login(self._session):
+        session = self._session
+        is_switch = self._is_switch() and not session._core.is_doubtful_switch(session)
+        if is_switch or not session._core.defer_login(session):
             self.store_login()
 
     def _is_switch(self) -> bool:

@@ -69,6 +69,7 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
         self._loaded = data  # The loaded data, minus the keys that have been assigned since.
         super().__init__(data)
         self.new = core.token is None
+        self._watch_reads()
         register_session(self)
 
     def __setitem__(self, key: str, value: Any) -> None:
@@ -119,6 +120,7 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
     def reauth(self) -> None:
         """Logs the same user in again, as after a second factor. The old id ends at once. Raises
         like a login, and NoSession if there is no session or its login has ended."""
+        self._core.has_announced_login = True
         self._replace_id(self._core.reauth)
 
     def clear(self) -> None:
@@ -194,15 +196,16 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
 
     def _logout(self) -> None:
         """Saves a logout by Flask-Login, which has removed its keys and leaves the others."""
-        if self._core.can_send_cookie and self._core.changes_impersonator(self):
+        core = self._core
+        if core.can_send_cookie and (core.has_read_impersonator or core.changes_impersonator(self)):
             return  # A switch may follow. If not, the request's last save stores the logout.
         try:
-            if not self._core.store.user_of(self):
-                self._write_flask_session(self._core.log_out)
-            if self._core.token:
+            if not core.store.user_of(self):
+                self._write_flask_session(core.log_out)
+            if core.token:
                 self._commit()
         except NoSession:
-            if self._core.socket_access and self._core.socket_access.is_out_of_reach:
+            if core.socket_access and core.socket_access.is_out_of_reach:
                 raise
             self._drop()
 
