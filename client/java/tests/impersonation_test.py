@@ -210,6 +210,20 @@ class OwnCode(Cases, ShopCase):
             self.app.wait_for_log("must be the principal name of the session's user", logged)
             self.assertEqual((browser.user, self.owner(browser)), (self.name, (self.name, "")))
 
+    def test_login_that_has_read_the_attribute_goes_on_to_the_next_customer(self) -> None:
+        for app in self.app, self.variant("immediate"):
+            browser, customer = self.acting(app), self.place.new_user()
+            calls(browser, ["get", "impersonator"], ["login", customer])
+            self.assertEqual((browser.user, self.owner(browser)), (customer, (self.name, customer)))
+            browser.status(self.LEAVE)
+            self.assertEqual((browser.user, self.owner(browser)), (self.name, (self.name, "")))
+
+    def test_logout_and_password_login_end_it_even_if_the_attribute_was_read(self) -> None:
+        browser, user = self.acting(), self.place.new_user()
+        calls(browser, ["get", "impersonator"], ["authenticate", user])
+        browser.status(self.LEAVE)
+        self.assertEqual((browser.user, self.owner(browser)), (user, (user, "")))
+
     def test_site_may_invalidate_the_session_when_it_switches(self) -> None:
         browser = self.signed_in(self.name)
         calls(browser, ["invalidate"], ["set", "impersonator", self.name], ["login", self.customer])

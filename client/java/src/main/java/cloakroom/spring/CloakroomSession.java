@@ -66,6 +66,9 @@ final class CloakroomSession implements Session {
   /** Whether the application has set the last access so far back that the session is expired. */
   private boolean isBackdated;
 
+  /** Whether a controller has read the impersonator's attribute. A filter's read does not count. */
+  private boolean hasReadImpersonator;
+
   CloakroomSession(Backend backend, RequestState requestState, Stored stored) {
     this.backend = backend;
     this.requestState = requestState;
@@ -113,6 +116,9 @@ final class CloakroomSession implements Session {
   @Override
   @SuppressWarnings("unchecked")
   public <T> T getAttribute(String name) {
+    if (name != null && name.equals(backend.users().impersonatorAttribute())) {
+      hasReadImpersonator |= isOwn() && !requestState.isInFilters;
+    }
     Object value = attributes.get(stored, name);
     return (T) (value == null && PRINCIPAL_NAME_INDEX_NAME.equals(name) ? shownName : value);
   }
@@ -284,6 +290,10 @@ final class CloakroomSession implements Session {
 
   boolean hasFreshId() {
     return hasFreshId;
+  }
+
+  boolean hasReadImpersonator() {
+    return hasReadImpersonator;
   }
 
   boolean needsExtending() {

@@ -150,8 +150,7 @@ record Ownership(Backend backend, CloakroomSession session) {
   // The attribute in which the application's own code names the impersonator.
 
   private boolean hasImpersonatorAttribute() {
-    String name = users().impersonatorAttribute();
-    return name != null && session.getAttribute(name) != null;
+    return users().impersonatorValueOf(session) != null;
   }
 
   /**
@@ -191,7 +190,7 @@ record Ownership(Backend backend, CloakroomSession session) {
     String name = users().impersonatorAttribute();
     byte[] first = origin().fields().get(Stored.fieldOf(name));
     if (!isImpersonatorNew(first != null)) {
-      if (session.userInAttributes().isEmpty() || isLogin()) {
+      if (session.userInAttributes().isEmpty() || (isLogin() && !goesOnToCustomer())) {
         attributes().set(name, null);
       }
     } else if (first != null && origin().owner().isImpersonating()) {
@@ -199,6 +198,16 @@ record Ownership(Backend backend, CloakroomSession session) {
     } else {
       checkImpersonator(name);
     }
+  }
+
+  /**
+   * Whether a login that leaves the attribute as it is takes the employee to the next customer. A
+   * site must look him up before it lets him switch, and a switch checks no password.
+   */
+  private boolean goesOnToCustomer() {
+    return session.hasReadImpersonator() && !session.requestState().hasCheckedCredential
+        && origin().owner().isImpersonating()
+        && !session.userInAttributes().equals(origin().user());
   }
 
   /** A login that copies all attributes into a new session does not name an impersonator anew. */

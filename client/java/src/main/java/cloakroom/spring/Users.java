@@ -74,8 +74,7 @@ record Users(Settings settings, String impersonatorAttribute, ImpersonatorId imp
 
   /** Returns the user in the attribute for the impersonator, or an empty string if it has none. */
   String impersonatorOf(Session session) {
-    Object value =
-        impersonatorAttribute == null ? null : session.getAttribute(impersonatorAttribute);
+    Object value = impersonatorValueOf(session);
     if (value != null && impersonatorId != null) {
       return askForImpersonator(value);
     }
@@ -84,6 +83,16 @@ record Users(Settings settings, String impersonatorAttribute, ImpersonatorId imp
     }
     boolean isId = value instanceof String || value instanceof Number || value instanceof UUID;
     return isId ? Records.userOf(value.toString()) : "";
+  }
+
+  /** Returns the impersonator's attribute, or null. This is no read by the application. */
+  Object impersonatorValueOf(Session session) {
+    if (impersonatorAttribute == null) {
+      return null;
+    }
+    return session instanceof CloakroomSession own
+        ? own.attributes().get(own.stored(), impersonatorAttribute)
+        : session.getAttribute(impersonatorAttribute);
   }
 
   private String askForImpersonator(Object value) {
