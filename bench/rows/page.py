@@ -93,8 +93,11 @@ def setup_in(text: str) -> list[str]:
 
 
 def pages_with_tables(page: pathlib.Path) -> list[pathlib.Path]:
-    """Where a row's own table may stand: in the folder of `page`, or beside the store's code."""
-    code = (page.parent.parent / "store").rglob("*.md") if page.parent.name == "docs" else ()
+    """Where a row's own table may stand: in the folder of `page`, in bench, or beside the store's
+    code."""
+    root = page.parent.parent
+    code = ([*root.glob("bench/*.md"), *root.glob("store/**/*.md")] if page.parent.name == "docs"
+            else [])
     return sorted({*page.parent.glob("*.md"), *code})
 
 
