@@ -1,89 +1,108 @@
 package main
 
-// The application of the rows go-page and scs-page in bench/rows/web_rows.py.
+// The site of the rows go-page and scs-page. bench/rows/pages/README.md describes its routes.
 
 import (
+	"crypto/rand"
+	"encoding/gob"
 	"fmt"
 	"io"
-	"log"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path"
 	"runtime"
 	"runtime/debug"
 	"strings"
-	"syscall"
 	"time"
 
 	cloakroom "cloakroom.example/cloakroom.git/client/go"
+	"cloakroom.example/cloakroom.git/client/go/scsstore"
 	"github.com/alexedwards/scs/redisstore"
+	"github.com/alexedwards/scs/v2"
 	"github.com/gomodule/redigo/redis"
 )
 
-func benchPage(w http.ResponseWriter, r *http.Request, s session) {
-	switch r.URL.Path {
-	case "/login":
-		s.login("ana", 0)
-		for _, key := range "abcdefghi" {
-			s.set(string(key), strings.Repeat("text ", 6))
-		}
-	case "/write":
-		s.set("a", int(time.Now().UnixNano()))
-	}
-	s.get("b")
-	io.WriteString(w, s.user())
+type cartItem struct {
+	ID    int
+	Name  string
+	Count int
+	Price float64
 }
 
+func randomText(length int) string { return (rand.Text() + rand.Text())[:length] }
+
+func fill(s session, shape string) {
+	if shape == "keys" {
+		for number := range 300 {
+			s.set(fmt.Sprint("key", number), randomText(30))
+		}
+		return
+	}
+	for _, key := range "abcdefghi" {
+		s.set(string(key), randomText(30))
+	}
+	if shape == "cart" {
+		var cart []cartItem
+		for id := range 600 {
+			cart = append(cart, cartItem{id, randomText(20), 2, float64(id) + 0.99})
+		}
+		s.set("cart", cart)
+	}
+}
+
+func benchPage(w http.ResponseWriter, r *http.Request, s session) {
+	var err error
+	switch r.URL.Path {
+	case "/write":
+		err = s.set("a", time.Now().UnixNano())
+	case "/form":
+		err = s.set("csrf", rand.Text())
+	case "/fill":
+		fill(s, r.FormValue("shape"))
+	case "/login":
+		err = s.login(r.FormValue("user"), 0)
+	case "/logout":
+		err = s.logout()
+	}
+	if err != nil {
+		fail(w, r, err)
+	} else if user := s.user(); user != "" {
+		io.WriteString(w, user)
+	} else {
+		io.WriteString(w, "nobody")
+	}
+}
+
+// benchSite gives scs no IdleTimeout, with which it would save the session on every page.
 func benchSite() http.Handler {
 	if isOurs && os.Args[2] == "managed" {
-		return cloakroom.New(connect(), cloakroom.Options{Namespace: namespace}).Handler(
+		return cloakroom.New(connect(), cloakroom.Options{Namespace: namespace, Lifetime: lifetime}).Handler(
 			http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { benchPage(w, r, managedOf(r)) }))
 	}
-	manager, middleware, _ := newSCS()
-	if !isOurs { // Of scs's two Redis stores, this one takes less CPU time.
-		manager.Store = redisstore.New(&redis.Pool{MaxIdle: 10,
-			Dial: func() (redis.Conn, error) { return redis.Dial("tcp", address) }})
+	gob.Register([]cartItem{})
+	manager := scs.New()
+	manager.Lifetime = lifetime
+	pages := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		benchPage(w, r, benchSCS{scsSession{SessionManager: manager, ctx: r.Context()}})
+	})
+	if isOurs {
+		options := cloakroom.DropInOptions{Namespace: namespace, UserKey: "user"}
+		return scsstore.New(manager, connect(), options).LoadAndSave(pages)
 	}
-	return middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		benchPage(w, r, scsSession{SessionManager: manager, ctx: r.Context()})
-	}))
+	// Of scs's two Redis stores, this one takes less CPU time.
+	manager.Store = redisstore.New(&redis.Pool{MaxIdle: 10,
+		Dial: func() (redis.Conn, error) { return redis.Dial("tcp", address) }})
+	return manager.LoadAndSave(pages)
 }
 
-func cpuTime() time.Duration {
-	var usage syscall.Rusage
-	syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
+// benchSCS logs in as the manual of scs does.
+type benchSCS struct{ scsSession }
 
-// bench prints the CPU microseconds of one request for each line "PAGE COUNT" of its input.
-func bench() {
-	site := benchSite()
-	header := http.Header{}
-	get := func(page string) http.Header {
-		request, _ := http.NewRequest("GET", "/"+page, nil)
-		response := httptest.NewRecorder()
-		request.Header = header
-		site.ServeHTTP(response, request)
-		if response.Body.String() != "ana" {
-			log.Fatalf("the page %s is %q", page, response.Body)
-		}
-		return response.Header()
+func (s benchSCS) login(user string, _ time.Duration) error {
+	if err := s.RenewToken(s.ctx); err != nil {
+		return err
 	}
-	cookie, _, _ := strings.Cut(get("login").Get("Set-Cookie"), ";")
-	header.Set("Cookie", cookie)
-	for {
-		var page string
-		var count int
-		if _, err := fmt.Scanln(&page, &count); err != nil {
-			return
-		}
-		before := cpuTime()
-		for range count {
-			get(page)
-		}
-		fmt.Println(float64(cpuTime()-before) / 1000 / float64(count))
-	}
+	return s.set("user", user)
 }
 
 func versions() {

@@ -21,7 +21,7 @@ func init() {
 		"gorilla":  serving(gorillaSite),
 		"gin":      serving(ginSite),
 		"echo":     serving(echoSite),
-		"bench":    bench,
+		"bench":    serving(benchSite),
 		"versions": versions,
 		"service":  service,
 	})
