@@ -39,9 +39,10 @@ PYTHON = ["redis-py", "hiredis", "django-redis", "django-allauth", "djangorestfr
 DEBIAN = {"trixie": [*PHP, *PHP_PROGRAMS, *RUBY],
           "sid": [*PHP, *PHP_PROGRAMS, *RUBY, "simplesamlphp"],
           "experimental": PHP}
-CONDA = {"django5": ["django=5.2", *PYTHON], "django6": ["django=6", *PYTHON], "newest": ["nodejs"]}
+CONDA = {"django5": ["django=5.2", *PYTHON],
+         "django6": ["django=6", *PYTHON, "gunicorn", "httptools", "uvloop"], "newest": ["nodejs"]}
 FROM_PYPI = ["Django", "Flask", "Flask-SocketIO", "channels", "fastapi", "starlette", "redis",
-             "django-redis", "django-allauth", "djangorestframework"]
+             "django-redis", "django-allauth", "djangorestframework", "starsessions"]
 NODE_PROJECTS = [ROOT / "tests/stores/express", ROOT / "client/node"]
 
 
