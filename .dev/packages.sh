@@ -16,7 +16,7 @@ user_packages=(php-cli php-redis python3-redis python3-django-redis prometheus
 # The applications of tests/stores in Python.
 store_packages=(python3-redis python3-django python3-django-redis python3-flask
   python3-flask-login python3-flask-session python3-blinker python3-hiredis python3-django-channels
-  python3-flask-socketio python3-fastapi python3-uvicorn python3-wsproto jq)
+  python3-flask-socketio python3-fastapi python3-uvicorn python3-gunicorn python3-wsproto jq)
 site_packages=(python3-redis python3-flask python3-flaskext.wtf python3-argon2 python3-waitress
   openssl)
 soak_packages=(prometheus python3-matplotlib python3-yaml python3-hiredis "${site_packages[@]}"
