@@ -470,6 +470,7 @@ bool ClusterNode::BeginIteration() {
 bool ClusterNode::DelaysScripts() const {
   constexpr TimeMs kReplicasConnectMs = 500;
   if (InjectBug(Bug::kScriptsDelayHandOver)) return false;
+  if (member_->is_handing_over() || (is_here_ && departure_->has_just_begun())) return true;
   // The request to take over stays in the topology if the cluster fails meanwhile.
   if (!is_here_)
     return IsSuccessor() && !InjectBug(Bug::kSuccessorRunsScripts) &&

@@ -158,13 +158,13 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
   return replicas_->Change(next.version + 1, *shard, released, delayed) || added;
 }
 
-/// The preferred successors among the replicas that may take over. While the check of a preferred
-/// replica is pending, no other one takes its place.
+/// The preferred successors among the connected replicas that may take over. While the check of a
+/// preferred replica is pending, no other one takes its place.
 std::vector<NodeId> ClusterMember::FitSuccessors(const Topology& next, TopologyShard shard) const {
   for (ShardReplica& replica : shard.replicas)
-    replica.in_sync = replica.in_sync && replica.node != node() &&
-                      events_.may_take_over(replica.node) &&
-                      events_.is_reached(replica.node) != false;
+    replica.in_sync =
+        replica.in_sync && replica.node != node() && host_->SinceAckMs(replica.node) != INT64_MAX &&
+        events_.may_take_over(replica.node) && events_.is_reached(replica.node) != false;
   std::vector<NodeId> successors = SuccessorsOf(next, shard);
   std::erase_if(successors, [this](NodeId id) { return events_.is_reached(id) != true; });
   return successors;

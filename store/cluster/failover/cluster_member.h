@@ -175,6 +175,7 @@ class ClusterMember {
   [[nodiscard]] bool RecallReads() const { return events_.recall_reads(); }
   /// Whether commands may be executed now. Reads the clock: call it before each group of commands.
   [[nodiscard]] bool Serves() const { return MayAnswer() && handover_ == Handover::kNo; }
+  [[nodiscard]] bool is_handing_over() const { return handover_ != Handover::kNo; }
   /// Whether the replies to executed commands may be sent now. Reads the clock.
   [[nodiscard]] bool MayAnswer() const { return led_epoch_ != 0 && lease_->Holds(shard_); }
   /// Whether an expired lease may be renewed shortly. Meanwhile the node stays the primary, but

@@ -44,6 +44,7 @@ class ShardHost {
   [[nodiscard]] virtual bool HasAnswered() const { return true; }
 
   /// The time since the replica on `node` last sent an acknowledgement to this primary.
+  /// INT64_MAX if it is not connected.
   [[nodiscard]] virtual TimeMs SinceAckMs(NodeId /*node*/) const { return 0; }
 
   /// Becomes the primary of `epoch`. Until the next role change, the replica may write records and

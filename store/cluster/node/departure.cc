@@ -17,7 +17,7 @@ bool Departure::Begin(TimeMs limit_ms, std::function<void()> then) {
   const bool has_role =
       member.leads() ? member.CommitIndex().has_value() || AwaitsSuccessor() : member.IsCandidate();
   if (!has_role) return false;
-  awaited_us_ = parts_.clock.MonotonicUs();
+  began_us_ = awaited_us_ = parts_.clock.MonotonicUs();
   urgent_us_ = awaited_us_ + std::max<TimeMs>(limit_ms - kLeaveMs, 0) * 1000;
   member.HandOver();
   timer_ = parts_.scheduler.MakeTimer([this, then = std::move(then)] {

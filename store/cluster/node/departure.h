@@ -42,6 +42,11 @@ class Departure {
   [[nodiscard]] bool is_urgent() const {
     return timer_ != nullptr && parts_.clock.MonotonicUs() >= urgent_us_;
   }
+  /// Whether the successors may not have been checked yet. A script would delay the handover.
+  [[nodiscard]] bool has_just_begun() const {
+    constexpr int64_t kCheckUs = 500'000;
+    return timer_ != nullptr && parts_.clock.MonotonicUs() - began_us_ < kCheckUs;
+  }
   [[nodiscard]] bool has_handed_over() const { return timer_ != nullptr && !parts_.member.leads(); }
 
  private:
@@ -50,8 +55,9 @@ class Departure {
 
   const Parts parts_;
   std::unique_ptr<Timer> timer_;  // nullptr: no shutdown has begun
-  int64_t urgent_us_ = 0;         // when the wait for a better successor ends
-  int64_t awaited_us_ = 0;        // when a successor was last awaited
+  int64_t began_us_ = 0;
+  int64_t urgent_us_ = 0;   // when the wait for a better successor ends
+  int64_t awaited_us_ = 0;  // when a successor was last awaited
 };
 
 }  // namespace cloakroom

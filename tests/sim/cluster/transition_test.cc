@@ -123,6 +123,24 @@ TEST(ShutdownSimTest, ADistantNodeLosesNoWriteWhenItsPrimaryStops) {
   });
 }
 
+RespValue RunReadOnlyScript(World& world, Host& host, int seconds) {
+  constexpr const char* kScript = R"(
+    local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end
+    local start = now() while now() - start < tonumber(ARGV[1]) do end return 1)";
+  host.tick_us = 100;
+  RespClient client(world);
+  client.patience_ms = 20'000;
+  client.GoTo(host);
+  return client.AskAll({{"READONLY"}, {"EVAL_RO", kScript, "1", "k", std::to_string(seconds)}})[1];
+}
+
+void ExpectHandOver(World& world, Host& primary, int64_t within_ms) {
+  const uint64_t epoch = world.topology().ShardWith(primary.id)->epoch;
+  primary.server().SaveAndStop();
+  const auto has_left = [&] { return world.topology().ShardWith(primary.id)->epoch != epoch; };
+  if (!world.Await(within_ms, has_left) || !primary.runs()) world.Problem("no handover in time");
+}
+
 // The replicas have every record, so only their missing acknowledgements show the scripts.
 TEST(ShutdownSimTest, AStoppingPrimaryWaitsForTheScriptOfItsSuccessor) {
   ExpectNoProblem([](World& world, Host& /*primary*/, Host& /*other*/) {
@@ -130,21 +148,23 @@ TEST(ShutdownSimTest, AStoppingPrimaryWaitsForTheScriptOfItsSuccessor) {
     for (const ShardReplica& each : world.topology().ShardWith(primary.id)->replicas) {
       if (each.node == primary.id) continue;
       world.Spawn([&world, replica = world.HostOf(each.node)] {
-        constexpr const char* kScript = R"(
-          local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end
-          local start = now() while now() - start < 4 do end return 1)";
-        replica->tick_us = 100;
-        RespClient client(world);
-        client.GoTo(*replica);
-        const RespValue reply = client.AskAll({{"READONLY"}, {"EVAL_RO", kScript, "1", "k"}})[1];
+        const RespValue reply = RunReadOnlyScript(world, *replica, 4);
         if (!reply.ok()) world.Problem("the script gets {}", reply.Shown());
         replica->tick_us = 0;
       });
     }
     world.Sleep(500);
-    primary.server().SaveAndStop();
-    if (!world.Await(8000, [&] { return !primary.runs(); })) world.Problem("the node stays");
-    if (world.PrimaryOf("k") == &primary) world.Problem("the node has exited as the primary");
+    ExpectHandOver(world, primary, 5000);
+    world.Sleep(4000);
+  });
+}
+
+TEST(ShutdownSimTest, AStoppingPrimaryBeginsNoFurtherScript) {
+  ExpectNoProblem([](World& world, Host& /*primary*/, Host& /*other*/) {
+    Host& primary = *world.PrimaryOf("k");
+    for (int i = 0; i < 3; ++i, world.Sleep(100))
+      world.Spawn([&world, &primary] { static_cast<void>(RunReadOnlyScript(world, primary, 2)); });
+    ExpectHandOver(world, primary, 2500);
   });
 }
 
