@@ -567,7 +567,11 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
      */
     private static function isRegenerating(int $extraFrames = 0): bool
     {
-        $isIt = static fn (array $frame) => $frame['function'] === 'session_regenerate_id' && !isset($frame['class']);
-        return (bool) array_filter(debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 8 + $extraFrames), $isIt);
+        foreach (\debug_backtrace(\DEBUG_BACKTRACE_IGNORE_ARGS, 8 + $extraFrames) as $frame) {
+            if ($frame['function'] === 'session_regenerate_id' && !isset($frame['class'])) {
+                return true;
+            }
+        }
+        return false;
     }
 }

@@ -14,6 +14,8 @@ use Cloakroom\Native\AfterDestructors;
 use Cloakroom\Native\ById;
 use Cloakroom\Native\Caller;
 use Cloakroom\Native\Format;
+use Cloakroom\Native\OrdinaryRequest;
+use Cloakroom\Native\Output;
 use Cloakroom\Native\Refusal;
 use Cloakroom\Native\Request;
 use Cloakroom\Native\SessionKeys;
@@ -23,7 +25,7 @@ use Cloakroom\Symfony\HandlerBase;
 use Cloakroom\Symfony\Tokens;
 use Symfony\Component\HttpFoundation\Session\Storage\Proxy\SessionHandlerProxy;
 
-// Every request needs these classes. Autoloading them would add a tenth to the handler's CPU time.
+// Every page needs these classes. Autoloading them would add a tenth to the handler's CPU time.
 // phpcs:disable PSR1.Files.SideEffects
 require_once __DIR__ . '/Devices.php';
 require_once __DIR__ . '/Internal/Codec.php';
@@ -32,14 +34,12 @@ require_once __DIR__ . '/Internal/Ids.php';
 require_once __DIR__ . '/Internal/PhpRedis.php';
 require_once __DIR__ . '/Internal/PhpRedisSettings.php';
 require_once __DIR__ . '/Internal/Record.php';
-require_once __DIR__ . '/Internal/Session.php';
 require_once __DIR__ . '/Internal/Site.php';
-require_once __DIR__ . '/Internal/State.php';
 require_once __DIR__ . '/Native/AfterDestructors.php';
 require_once __DIR__ . '/Native/Caller.php';
 require_once __DIR__ . '/Native/Cookie.php';
-require_once __DIR__ . '/Native/Request.php';
-require_once __DIR__ . '/Native/RequestState.php';
+require_once __DIR__ . '/Native/OrdinaryRequest.php';
+require_once __DIR__ . '/Native/Output.php';
 require_once __DIR__ . '/Symfony/Bags.php';
 require_once __DIR__ . '/Symfony/HandlerBase.php';
 // RequestStart may already have been loaded by the prepend.php of another copy of this package.
@@ -52,6 +52,8 @@ if (!\class_exists(RequestStart::class, autoload: false)) {
  *
  * The handler accesses `$_SESSION` directly, regardless of `session.serialize_handler`. The arguments that PHP passes
  * are `mixed` because Symfony 5.4 declares no types in the base class.
+ *
+ * A page begins as an OrdinaryRequest. The first call of longPath() or request() replaces that with a Request.
  *
  * The application may call read(), write(), destroy() and validateId() itself, with the id of any session.
  */
@@ -74,10 +76,17 @@ final class SessionHandler extends HandlerBase implements
     public ?\Closure $findDevice = null;
     /** @internal */
     public readonly Site $site;
+    /** @internal Whether strict mode is on only because a handler has enabled it. A page may then choose its id. */
+    public static bool $forcedStrict = false;
 
     private readonly AfterDestructors $lastSave;
     private readonly ?RequestStart $processStart;
-    private Request $request;
+    /** The REQUEST_TIME_FLOAT of the handler's first request. */
+    private readonly mixed $time;
+    /** The short path's state. It is null once `$request` is set. */
+    private ?OrdinaryRequest $ordinary = null;
+    private ?Request $request = null;
+    private Output $output;
 
     /**
      * @param \Redis|\Predis\Client|\Closure $redis the client, or a function that connects it at the first use
@@ -158,9 +167,16 @@ final class SessionHandler extends HandlerBase implements
                 ? $fields[$label] ?? Tokens::attribute($fields, $firewall, $label)
                 : $label(Bags::join($fields));
         }
-        Request::forceStrictMode();
-        // Register the header callback early, so that the application's own callback can replace it.
-        $this->request();
+        // Only in strict mode does PHP let a handler replace an unknown id.
+        $isStrict = \filter_var(\ini_get('session.use_strict_mode'), \FILTER_VALIDATE_BOOL);
+        if (!$isStrict && \session_status() === \PHP_SESSION_NONE && !\headers_sent()) {
+            self::$forcedStrict = \ini_set('session.use_strict_mode', '1') !== false;
+        }
+        $this->time = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
+        $this->watchOutput();
+        if (\PHP_SAPI === 'cli' || \PHP_SAPI === 'phpdbg') {
+            $this->longPath();
+        }
     }
 
     /** Marks the request as passive, so that it extends nothing unless it writes. Call it before session_start(). */
@@ -219,7 +235,13 @@ final class SessionHandler extends HandlerBase implements
     public function open(mixed $path, mixed $name): bool
     {
         $caller = Caller::find();
-        if ($caller->starts()) {
+        if ($this->mayBeOrdinary($caller)) {
+            $this->ordinary = new OrdinaryRequest($this->site, \session_id(), $caller === Caller::SymfonyStart);
+            $isOrdinary = $this->ordinary->find();
+            if (!$isOrdinary) {
+                $this->longPath();
+            }
+        } elseif ($caller->starts()) {
             $this->request()->beforeStart($caller, $this->requestStart, $this->isPassive());
         }
         return true;
@@ -229,7 +251,7 @@ final class SessionHandler extends HandlerBase implements
     public function create_sid(): string
     {
         $caller = Caller::find();
-        $state = $this->request->state;
+        $state = $this->longPath()->state;
         if ($caller->regenerates() && $state !== null) {
             return $state->idChange()->makeId();
         }
@@ -242,7 +264,10 @@ final class SessionHandler extends HandlerBase implements
 
     public function validateId(#[\SensitiveParameter] mixed $id): bool
     {
-        if ($id !== $this->request->givenId) {
+        if ($this->ordinary?->isStarted === false && $id === $this->ordinary->id) {
+            return true;
+        }
+        if ($id !== $this->longPath()->givenId) {
             $caller = Caller::find();
             // Outside of session_start(), PHP calls validateId() only to check a new id for collisions.
             if ($caller->regenerates() || $caller === Caller::CreateId) {
@@ -258,8 +283,11 @@ final class SessionHandler extends HandlerBase implements
 
     public function read(#[\SensitiveParameter] mixed $id): string
     {
-        $isOwn = $id === session_id();
-        if ($isOwn && $this->request->givenId !== null) {
+        $isOwn = $id === \session_id();
+        if ($isOwn && $this->ordinary?->isStarted === false && $this->ordinary->start()) {
+            return $this->afterStart($this->ordinary);
+        }
+        if ($this->longPath()->givenId !== null && $isOwn) {
             return $this->start($id);
         }
         $caller = $isOwn ? Caller::find() : Caller::Application;
@@ -279,7 +307,7 @@ final class SessionHandler extends HandlerBase implements
         if ($caller === Caller::Application) {
             $this->byId()->write($id, $data);
         } elseif ($caller->regenerates()) {
-            $this->request->state->idChange()->leaveId(delete: false);
+            $this->longPath()->state->idChange()->leaveId(delete: false);
         } else {
             $this->finish($caller);
         }
@@ -298,10 +326,11 @@ final class SessionHandler extends HandlerBase implements
 
     public function destroy(#[\SensitiveParameter] mixed $id): bool
     {
-        $state = $id === session_id() ? $this->request->states[$id] ?? null : null;
+        $request = $this->longPath();
+        $state = $id === session_id() ? $request->states[$id] ?? null : null;
         if ($state === null) {
-            if ($id === $this->request->firstLogin?->id) {
-                $this->request->firstLogin->login()->beforeOwnEnd();
+            if ($id === $request->firstLogin?->id) {
+                $request->firstLogin->login()->beforeOwnEnd();
             }
             $this->site->destroy($id);
         } elseif (Caller::find()->regenerates()) {
@@ -314,18 +343,18 @@ final class SessionHandler extends HandlerBase implements
 
     public function close(): bool
     {
-        if ($this->request->state?->snapshotAtShutdown !== null) {
+        if ($this->state()?->snapshotAtShutdown !== null) {
             return true;
         }
         $caller = Caller::find();
         if ($caller === Caller::Close || $caller->starts()) {
-            $this->request->givenId = null;
-            if ($this->request->state?->open) {
-                $this->request->state->abort();
+            $isSavedOrdinary = $this->ordinary?->isStarted && !$this->ordinary->open;
+            if (!$isSavedOrdinary) {
+                $this->longPath()->abort();
             }
-            $this->request->releaseOutput();
+            $this->output->release();
         } elseif ($caller === Caller::Destroy && !ob_get_length()) {
-            $this->request->releaseOutput();
+            $this->output->release();
         }
         return true;
     }
@@ -333,6 +362,17 @@ final class SessionHandler extends HandlerBase implements
     public function gc(mixed $max_lifetime): int
     {
         return 0;
+    }
+
+    /** Whether this is the handler's first session_start(), is for the cookie's id, and extends the session. */
+    private function mayBeOrdinary(Caller $caller): bool
+    {
+        $id = \session_id();
+        return $this->request === null && $this->ordinary === null
+            && $id === ($_COOKIE[\session_name()] ?? null) && \preg_match(OrdinaryRequest::ID, $id)
+            && $this->time === ($_SERVER['REQUEST_TIME_FLOAT'] ?? null)
+            && ($caller === Caller::SymfonyStart || ($caller === Caller::Start && Caller::staysOpen()))
+            && !$this->hasPassiveRoute?->__invoke();
     }
 
     /** Fills `$_SESSION` for session_start(), and returns the text that PHP must decode. */
@@ -362,8 +402,14 @@ final class SessionHandler extends HandlerBase implements
             throw $e;
         }
         $request->states[$id] = $state;
-        if ($state->chooseIds && $state->cookie->canSend()) {
-            $request->bufferOutput($this->buffer);
+        return $this->afterStart($state);
+    }
+
+    /** Prepares for the save, and returns the text that PHP must decode. */
+    private function afterStart(OrdinaryRequest|RequestState $state): string
+    {
+        if ($this->chooseIds && !$state->bySymfony && $state->cookie->canSend()) {
+            $this->output->hold($this->buffer);
         }
         $this->lastSave ??= new AfterDestructors($this->saveAfterDestructors(...));
         // The `php_serialize` format replaces $_SESSION with the returned data. Other formats merge into it.
@@ -373,21 +419,22 @@ final class SessionHandler extends HandlerBase implements
     /** Identifies who called the handler. PHP only writes its open session, so other ids come from the application. */
     private function callerFor(string $id): Caller
     {
-        $isOpen = $id === $this->request->state?->phpId && session_status() === PHP_SESSION_ACTIVE;
+        $phpId = $this->ordinary->id ?? $this->request?->state?->phpId;
+        $isOpen = $id === $phpId && \session_status() === \PHP_SESSION_ACTIVE;
         return $isOpen ? Caller::find() : Caller::Application;
     }
 
     /** Saves and closes the session. At the end of the script, it stays open so that destructors can change it. */
     private function finish(Caller $caller): void
     {
-        $state = $this->request->state;
+        $state = $this->state();
         $hasChanges = $state->open
             || ($state->snapshotAtShutdown !== null && $state->snapshot() !== $state->snapshotAtShutdown);
         if (!$hasChanges) {
             return;
         }
         $atShutdown = $caller === Caller::Shutdown;
-        $this->save($atShutdown);
+        $state = $this->save($atShutdown);
         $state->open = $atShutdown;
         $state->snapshotAtShutdown = $atShutdown ? $state->snapshot() : null;
     }
@@ -398,14 +445,14 @@ final class SessionHandler extends HandlerBase implements
      */
     private function saveAfterDestructors(): void
     {
-        $state = $this->request->state;
+        $state = $this->state();
         if (!$state?->open) {
             return;
         }
         $snapshot = $state->snapshot();
         $state->open = false;
         if ($snapshot !== $state->snapshotAtShutdown) {
-            $this->save(atShutdown: true);
+            $state = $this->save(atShutdown: true);
         }
         $state->snapshotAtShutdown = $snapshot;
     }
@@ -425,12 +472,16 @@ final class SessionHandler extends HandlerBase implements
         return new OldKeys($takeOver, $old, $decode, $connection, $namespace, error_log(...));
     }
 
-    /** Saves the session. An uncaught error results in the status 500, or 403 for a refused login. */
-    private function save(bool $atShutdown): void
+    /** Saves the session, and returns its state. An uncaught error gives the status 500, or 403 for a refused login. */
+    private function save(bool $atShutdown): OrdinaryRequest|RequestState
     {
-        $this->request->state->open = false;
+        $this->state()->open = false;
         try {
-            $this->request->state->save();
+            $isSaved = $this->ordinary?->save();
+            if (!$isSaved) {
+                $this->longPath()->state->save();
+            }
+            return $this->state();
         } catch (\Throwable $e) {
             if ($atShutdown) {
                 Refusal::is($e) ? Refusal::replacePage() : Request::fail();
@@ -441,17 +492,72 @@ final class SessionHandler extends HandlerBase implements
         }
     }
 
-    /** Returns the current request's state. A long-lived worker may reuse its handler across requests. */
-    protected function request(): Request
+    /** Registers the header callback early, so that the application's own callback can replace it. */
+    private function watchOutput(): void
     {
-        if (!isset($this->request) || $this->request->isOver()) {
-            $start = RequestStart::current($this->processStart);
-            $this->request = new Request($this->site, $this->chooseIds, $start);
-            if (PHP_SAPI !== 'cli' && !headers_sent()) {
-                header_register_callback($this->request->beforeHeaders(...));
+        $beforeHeaders = \PHP_SAPI === 'cli' ? null : $this->beforeHeaders(...);
+        $this->output = new Output($beforeHeaders);
+        if ($beforeHeaders && !\headers_sent()) {
+            \header_register_callback($beforeHeaders);
+        }
+    }
+
+    private function beforeHeaders(): void
+    {
+        if ($this->ordinary?->isStarted && !$this->ordinary->needsNoCookie()) {
+            $this->longPath();
+        }
+        $this->request?->state?->beforeHeaders();
+    }
+
+    private function state(): OrdinaryRequest|RequestState|null
+    {
+        return $this->ordinary ?? $this->request?->state;
+    }
+
+    /** Leaves the short path for good, and returns the state of the handler's latest request. */
+    private function longPath(): Request
+    {
+        if ($this->request === null) {
+            require_once __DIR__ . '/Internal/Session.php';
+            require_once __DIR__ . '/Internal/State.php';
+            require_once __DIR__ . '/Native/Request.php';
+            require_once __DIR__ . '/Native/RequestState.php';
+            $this->request = $this->newRequest($this->time);
+            $ordinary = $this->ordinary;
+            $this->ordinary = null;
+            if ($ordinary !== null) {
+                $this->request->takeOver($ordinary);
             }
         }
         return $this->request;
+    }
+
+    /** Like longPath(), for the current request. A long-lived worker may reuse its handler across requests. */
+    protected function request(): Request
+    {
+        if ($this->longPath()->isOver()) {
+            $this->request = $this->newRequest($_SERVER['REQUEST_TIME_FLOAT'] ?? null);
+            $this->watchOutput();
+        }
+        return $this->request;
+    }
+
+    protected function isOnLongPath(): bool
+    {
+        return $this->request !== null;
+    }
+
+    protected function forgetState(): void
+    {
+        if ($this->request !== null || $this->ordinary !== null) {
+            $this->request()->state = null;
+        }
+    }
+
+    private function newRequest(mixed $time): Request
+    {
+        return new Request($this->site, $this->chooseIds, RequestStart::current($this->processStart), $time);
     }
 
     private function opened(): RequestState

@@ -91,10 +91,12 @@ final class Read
     public function changesTo(array $fields, ?string $handle = null): array
     {
         $names = array_keys($fields);
-        $gone = array_keys(array_diff_key($this->fields, $fields, $this->updated));
+        $hasSameKeys = $names === array_keys($this->fields);
+        $gone = $hasSameKeys ? [] : array_keys(array_diff_key($this->fields, $fields, $this->updated));
         $writable = $this->updated ? array_diff_key($fields, $this->updated) : $fields;
         $changed = array_diff_assoc($writable, $this->fields);
-        $keepsOrder = $this->handle === null || $names === array_keys(array_intersect_key($this->fields, $fields));
+        $keepsOrder = $hasSameKeys || $this->handle === null
+            || $names === array_keys(array_intersect_key($this->fields, $fields));
         return [
             ...($handle === null ? $this->condition() : ['IFHANDLE', $handle]),
             ...($gone ? ['DEL', count($gone), ...$gone] : []),

@@ -193,24 +193,34 @@ final class RequestState
         }
         $fields = Fields::ofText($text, $read->fields ?? []);
         $user = $this->records->userOf($fields, $data);
-        // Nearly every save is a plain merge. It can begin no login, so it needs neither checks nor further classes.
-        $isPlainMerge = $isStored && !$read->isNew && $user === $read->user && $id !== $this->copy?->id
-            && !$this->records->impersonator?->isInFields($read->fields);
-        if (!$isPlainMerge) {
-            try {
+        try {
+            if ($read === null || !$this->isPlainMerge($read, $user)) {
                 $this->saves()->save($id, $text, $fields, $data);
-            } catch (StoreException $e) {
-                // PHP stores an empty session for each new visitor, whose page must work on a full disk too.
-                if ($text !== '' || $read === null || $isStored || !$e->is(StoreException::DISK_FULL)) {
-                    throw $e;
-                }
+                return;
             }
-            return;
+            $handle = $this->merge($read, $fields, $user);
+            if ($handle !== null) {
+                $this->rememberSave($read, new Read($id, $handle, $user, $fields), $text);
+            }
+        } catch (StoreException $e) {
+            // PHP stores an empty session for each new visitor, whose page must work on a full disk too.
+            if ($text !== '' || $read === null || $isStored || !$e->is(StoreException::DISK_FULL)) {
+                throw $e;
+            }
         }
-        $handle = $this->merge($read, $fields, $user);
-        if ($handle !== null) {
-            $this->rememberSave($read, new Read($id, $handle, $user, $fields), $text);
+    }
+
+    /** Nearly every save is a plain merge. It can begin no login, so it needs neither checks nor further classes. */
+    private function isPlainMerge(Read $read, string $user): bool
+    {
+        if ($user !== $read->user || $read->id === $this->copy?->id) {
+            return false;
         }
+        if ($read->handle === null) {
+            // A new visitor's session, unless its data may stem from another one.
+            return $this->login === null && !$this->lost && \count($this->reads) === 1 && !$read->isRevoked;
+        }
+        return !$read->isNew && !$this->records->impersonator?->isInFields($read->fields);
     }
 
     /** @param string|null $nextUser the user in the data that session_regenerate_id() takes along, if it is running */

@@ -105,6 +105,20 @@ final class Connection
         return $map;
     }
 
+    /** Whether a reply is a complete map with this entry, by which a command recognizes it as its own. */
+    public static function hasEntry(mixed $reply, string $name, #[\SensitiveParameter] string|int $value): bool
+    {
+        $at = self::isComplete($reply) ? array_search($name, $reply, true) : false;
+        return $at !== false && ($reply[$at + 1] ?? null) === $value;
+    }
+
+    /** Whether a reply is a whole list of pairs. phpredis has false or null for elements that it has not received. */
+    public static function isComplete(mixed $reply): bool
+    {
+        return \is_array($reply) && \count($reply) % 2 === 0
+            && !\in_array(false, $reply, true) && !\in_array(null, $reply, true);
+    }
+
     /**
      * Builds an option such as `FIELDS n f v ...`, or nothing if there are no pairs.
      *

@@ -13,6 +13,12 @@ final class Creation
     {
     }
 
+    /** Recognizes the reply to a SESSION.PUT that has created a session. */
+    public static function isCreated(mixed $reply): bool
+    {
+        return Connection::hasEntry($reply, 'version', 1) && $reply[0] === 'version';
+    }
+
     /**
      * Stores a new session, and switches to it.
      *
@@ -86,7 +92,7 @@ final class Creation
         $reply = $session->site->callAsLogin([
             'SESSION.PUT', $session->site->namespace, $id, $user, $condition,
             ...$session->site->lifetimes($record, $user), ...$record->changesFrom(new Record(), $session->site->codec),
-        ], $user, $since);
+        ], $user, $since, expected: self::isCreated(...));
         if (!$reply) {
             return false;
         }

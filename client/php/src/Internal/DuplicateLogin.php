@@ -51,7 +51,7 @@ final class DuplicateLogin
         $session = $this->session;
         $site = $session->site;
         assert($session->cookieId !== null);
-        $replacedAgo = $site->justReplaced($session->cookieId);
+        $replacedAgo = $site->justReplaced($session->cookieId, $session->handle);
         if ($replacedAgo === null) {
             return false;
         }

@@ -83,10 +83,10 @@ final class Ids
     {
         $crc = 0;
         foreach (unpack('C*', $text) as $byte) {
-            $crc ^= $byte << 8;
-            for ($bit = 0; $bit < 8; $bit++) {
-                $crc = ($crc & 0x8000 ? $crc << 1 ^ self::POLYNOMIAL : $crc << 1) & 0xffff;
-            }
+            // The eight steps of a byte at once, for the polynomial's bits 12, 5 and 0.
+            $top = $crc >> 8 ^ $byte;
+            $top ^= $top >> 4;
+            $crc = ($crc << 8 ^ $top << 12 ^ $top << 5 ^ $top) & 0xffff;
         }
         return $crc;
     }

@@ -30,8 +30,9 @@ final class LoginMarker
         $seconds = intdiv(Site::LATE_REQUEST_MS, 1000);
         $args = ['SESSION.PUT', $this->site->namespace, $this->id(), '', 'NX', 'IDLE', $seconds];
         try {
-            $this->site->connection->call($args);
-            $this->site->call('DESTROY', $this->id());
+            $this->site->connection->call($args, Creation::isCreated(...));
+            // The reply before this one was its own, and the application has sent nothing since.
+            $this->site->call('DESTROY', $this->id(), expected: static fn (mixed $reply): bool => $reply === 1);
         } catch (StoreException) {
             // The login is stored, and must not fail. Without a marker, the rule holds without its exception.
         }

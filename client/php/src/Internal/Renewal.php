@@ -193,7 +193,7 @@ final class Renewal
         $record->meta += $site->meta();
         array_push($options, 'TO', $id, ...$lifetimes);
         try {
-            $reply = $this->sendRotate($user, $record, $options, $since, [Site::NO_REUSE]);
+            $reply = $this->sendRotate($id, $user, $record, $options, $since, [Site::NO_REUSE]);
         } catch (StoreException $e) {
             $hasMoved = $this->hasMovedDespite($e, $id, $user, $isDerived);
             if (!$hasMoved) {
@@ -201,7 +201,7 @@ final class Renewal
             }
             // The Redis client has repeated the command by itself, with NOREUSE: see the retries that Connection lists.
             // Without NOREUSE, the server repeats the reply that this request has missed.
-            $reply = $this->sendRotate($user, $record, $options, $since, firstOptions: []);
+            $reply = $this->sendRotate($id, $user, $record, $options, $since, firstOptions: []);
         }
         $oldId = $session->id;
         if ($user === $session->user) {
@@ -228,6 +228,7 @@ final class Renewal
      * @return array<mixed> the reply as a map
      */
     private function sendRotate(
+        #[\SensitiveParameter] string $id,
         string $user,
         Record $record,
         #[\SensitiveParameter] array $options,
@@ -241,6 +242,7 @@ final class Renewal
                 $user,
                 $since,
                 $firstOptions,
+                static fn (mixed $reply): bool => Connection::hasEntry($reply, 'token', $id),
             );
         return Connection::map($this->session->write('ROTATE', $options, $record, $sendAsLogin));
     }

@@ -126,10 +126,7 @@ final class Session
      */
     public function mayImpersonate(array $data): bool
     {
-        $site = $this->site;
-        return $this->record->actingAs !== ''
-            || $site->impersonatorKey?->isIn($data)
-            || $site->customer?->__invoke($data) !== null;
+        return $this->record->actingAs !== '' || $this->site->namesImpersonation($data);
     }
 
     /**
@@ -159,48 +156,43 @@ final class Session
      */
     public function open(#[\SensitiveParameter] string $id, array $options = []): bool
     {
-        // Connection::call() passes the reply to this function, which leaves it parsed in `$row` and `$record`.
-        $expected = function (mixed $reply) use ($id, &$row, &$record): ?bool {
-            $row = \is_array($reply) && ($reply[0] ?? null) === 'ns' ? Connection::map($reply) : [];
-            $record = Record::parse($row['fields'] ?? null, $this->site->codec);
-            if ($reply === null) {
-                return null;
-            }
-            return $record === null ? false : $record->belongsTo($id);
-        };
         if ($this->isPassive && !\in_array('NOTOUCH', $options, true)) {
             $options[] = 'NOTOUCH';
         }
-        try {
-            $reply = $this->site->call('GET', $id, [...$options, Site::NO_REUSE], $expected);
-        } catch (StoreException $e) {
-            if (Site::justReplacedIn($e) !== null) {
+        return $this->take($id, $this->site->find($id, $options), $options);
+    }
+
+    /**
+     * The second half of open(), for the result of Site::find().
+     *
+     * @param list<string> $options
+     */
+    public function take(#[\SensitiveParameter] string $id, Record|StoreException|null $record, array $options): bool
+    {
+        if ($record instanceof StoreException) {
+            if (Site::justReplacedIn($record) !== null) {
                 $this->reset(cookieWasReplaced: true);
                 return false;
             }
             // The id was replaced too long ago for a late request. Repeat the read without NOREUSE, so that the server
             // counts a possible theft: see Site::NO_REUSE.
-            $reply = $this->site->call('GET', $id, $options, $expected);
+            $record = Record::fetch($this->site, $id, $options);
         }
-        if ($reply === null) {
+        if ($record === null) {
             $this->reset();
             return false;
         }
-        if ($record === null) {
-            throw new StoreException('The reply is incomplete');
-        }
-        $meta = Connection::map($row['meta']);
-        $record->actingAs = $meta['acting_as'] ?? '';
         if ($record->grace !== null) {
             $record->fields = $record->grace->view($id, $record->fields);
         }
-        $this->begin($id, $row['user'], $row['version'], $record);
-        $this->handle = $row['handle'];
-        $this->times = $row;
+        $details = $record->details;
+        $this->begin($id, $details['user'], $details['version'], $record);
+        $this->handle = $details['handle'];
+        $this->times = $details;
         if ($this->userRead === null) {
             $this->userRead = $this->user;
             $this->wasReadAsActivity = !\in_array('NOTOUCH', $options, true);
-            $this->labelRead = $meta['user_label'] ?? '';
+            $this->labelRead = $details['meta']['user_label'] ?? '';
         }
         if ($this->state === State::Superseded) {
             // The old id may see the data from before an impersonation has begun or ended.
@@ -354,11 +346,11 @@ final class Session
         if ($times === null || $this->state === State::Ended) {
             return false;
         }
-        ['seen' => $seen, 'deadline' => $deadline, 'abs' => $end] = $times;
         $seconds = $this->lifetime();
-        if (abs(min($seen + $seconds * 1000, $end) - $deadline) < 1000) {
+        if (Record::hasIdle($times, $seconds)) {
             return false;
         }
+        ['seen' => $seen, 'deadline' => $deadline, 'abs' => $end] = $times;
         try {
             // The namespace's security policy may grant a shorter idle timeout than requested.
             $grantedMs = $this->site->call('TOUCH', $this->id, ['IDLE', $seconds]);
@@ -516,15 +508,11 @@ final class Session
     public function write(string $command, array $options, ?Record $record = null, ?\Closure $send = null): mixed
     {
         $this->isPassive = false;
-        $send ??= $this->site->call(...);
         if ($record !== null) {
             array_push($options, ...$record->changesFrom($this->record, $this->site->codec, $this->updated));
         }
-        // With SEEN, a write under an id that was replaced meanwhile also counts as no reuse: see Site::NO_REUSE.
-        array_push($options, 'SEEN', $this->seen);
-        $expected = fn (mixed $reply): bool => $reply === $this->version + 1;
         try {
-            return $send($command, $this->id, $options, $expected);
+            return $this->site->change($command, $this->id, $options, $this->version, $this->seen, $send);
         } catch (StoreException $e) {
             if (!$e->is('VERCONFLICT') || $this->user !== '') {
                 throw $e;
@@ -532,7 +520,8 @@ final class Session
         }
         // The session has had a logout. This request has no user, so it may have read the session after that logout.
         // With IFVER, the server accepts the write if that is so.
-        return $send($command, $this->id, ['IFVER', $this->version, ...$options], $expected);
+        $options = ['IFVER', $this->version, ...$options];
+        return $this->site->change($command, $this->id, $options, $this->version, $this->seen, $send);
     }
 
     /** Extends the session to last as long as its cookie. Skips the server call if `$deadline` is late enough. */

@@ -81,31 +81,73 @@ final class Site
     }
 
     /**
+     * Reads the session of a cookie's id. An error is returned, for Session::take() to interpret or throw.
+     *
+     * @param list<string> $options
+     */
+    public function find(#[\SensitiveParameter] string $id, array $options): Record|StoreException|null
+    {
+        try {
+            return Record::fetch($this, $id, [...$options, self::NO_REUSE]);
+        } catch (StoreException $e) {
+            return $e;
+        }
+    }
+
+    /**
+     * Sends a write, which leaves out the fields that an update has changed since the version `$seen`. With SEEN, a
+     * write under an id that was replaced meanwhile also counts as no reuse.
+     *
+     * @param list<string|int> $options
+     * @param int $version the session's last known version, by whose successor the reply is recognized
+     * @param \Closure|null $send a function that sends the command instead of call()
+     */
+    public function change(
+        string $command,
+        #[\SensitiveParameter] string $id,
+        array $options,
+        int $version,
+        int $seen,
+        ?\Closure $send = null,
+    ): mixed {
+        \array_push($options, 'SEEN', $seen);
+        $expected = static fn (mixed $reply): bool => $reply === $version + 1;
+        return $send ? $send($command, $id, $options) : $this->call($command, $id, $options, $expected);
+    }
+
+    /**
      * Sends PUT or ROTATE, which fails with REVOKED if `$user` was logged out everywhere after `$since`. Unlike
      * call(), this also retries after a long timeout, because only the reply confirms the browser's new id.
      *
      * @param list<string|int> $args
      * @param RequestStart|int|null $since the request's start, or the login time in Unix milliseconds
      * @param list<string> $firstOptions see Connection::callWithRetry()
+     * @param (\Closure(mixed): ?bool)|null $expected see Connection::call()
      */
     public function callAsLogin(
         array $args,
         string $user,
         RequestStart|int|null $since,
         array $firstOptions = [],
+        ?\Closure $expected = null,
     ): mixed {
         if ($since instanceof RequestStart) {
-            return $since->send($this->connection, $args, $user, firstOptions: $firstOptions);
+            return $since->send($this->connection, $args, $user, $expected, $firstOptions);
         }
         $authAt = $since === null ? [] : ['AUTHAT', $since];
-        return $this->connection->callWithRetry([...$args, ...$authAt], firstOptions: $firstOptions);
+        return $this->connection->callWithRetry([...$args, ...$authAt], $expected, firstOptions: $firstOptions);
     }
 
-    /** Returns how many milliseconds ago a login or renewal replaced the id, or null if it has not just done so. */
-    public function justReplaced(#[\SensitiveParameter] string $id): ?int
+    /**
+     * Returns how many milliseconds ago a login or renewal replaced the id, or null if it has not just done so.
+     *
+     * @param string|null $handle that of the id's session, if it is known
+     */
+    public function justReplaced(#[\SensitiveParameter] string $id, ?string $handle = null): ?int
     {
+        $expected = static fn (mixed $reply): bool => $handle && Connection::hasEntry($reply, 'handle', $handle);
         try {
-            $this->call('GET', $id, ['NODATA', 'NOTOUCH', self::NO_REUSE]);
+            $this->call('GET', $id, ['NODATA', 'NOTOUCH', self::NO_REUSE], $expected);
             return null;
         } catch (StoreException $e) {
             return self::justReplacedIn($e);
@@ -211,6 +253,16 @@ final class Site
     public function userOf(array $data): string
     {
         return self::idOf($data ? ($this->user)($data) : null, 'user');
+    }
+
+    /**
+     * Whether the data has an impersonator's key or a customer.
+     *
+     * @param array<mixed> $data
+     */
+    public function namesImpersonation(array $data): bool
+    {
+        return $this->impersonatorKey?->isIn($data) || ($this->customer && ($this->customer)($data) !== null);
     }
 
     /** Returns the id of the user whom an option has found, or an empty string if there is none. */

@@ -80,13 +80,19 @@ final class Format
         }
         $values = [];
         while ($at < $end) {
-            $name = self::takeName($text, $at, $format);
+            if ($format === 'php') {
+                $length = \strcspn($text, '|', $at);
+                $name = \substr($text, $at, $length);
+                $at += $length + 1;
+            } else {
+                $name = self::takeName($text, $at, $format);
+            }
             if ($name === null) {
                 return null;
             }
             // A prefix match suffices, because no serialized value is a prefix of another.
             $value = $known[$name] ?? null;
-            if ($value !== null && substr($text, $at, \strlen($value)) === $value) {
+            if ($value !== null && \substr($text, $at, \strlen($value)) === $value) {
                 $at += \strlen($value);
             } else {
                 $value = self::take($text, $at, $shift);
@@ -103,24 +109,21 @@ final class Format
     public static function join(array $values, string $format): string
     {
         $text = '';
+        if ($format === 'php') {
+            foreach ($values as $name => $value) {
+                $text .= "$name|$value";
+            }
+            return $text;
+        }
         foreach ($values as $name => $value) {
-            $text .= match ($format) {
-                'php' => "$name|$value",
-                'php_binary' => chr(\strlen("$name") & 0xff) . $name . $value,
-                'php_serialize' => serialize($name) . $value,
-            };
+            $text .= ($format === 'php_binary' ? chr(\strlen("$name") & 0xff) . $name : serialize($name)) . $value;
         }
         return $format === 'php_serialize' ? 'a:' . \count($values) . ":{{$text}}" : $text;
     }
 
-    /** Returns the name that starts at offset `$at`, and advances `$at` to its value. */
+    /** Returns the name at offset `$at` in the format `php_binary` or `php_serialize`, and advances to its value. */
     private static function takeName(string $text, int &$at, string $format): string|int|null
     {
-        if ($format === 'php') {
-            $name = substr($text, $at, strcspn($text, '|', $at));
-            $at += \strlen($name) + 1;
-            return $name;
-        }
         if ($format === 'php_binary') {
             $length = ord($text[$at]);
             $name = substr($text, $at + 1, $length);

@@ -8,18 +8,13 @@ use Cloakroom\Internal\Ids;
 use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
+use Cloakroom\SessionHandler;
 use Cloakroom\StoreException;
 use Cloakroom\Symfony\Bags;
 
-/** @internal One HTTP request: a RequestState for each session that PHP has used, and the buffer for the output. */
+/** @internal An HTTP request that is no OrdinaryRequest: a RequestState for each session that PHP has used. */
 final class Request
 {
-    private const HANDLER = self::class . '::passOutput';
-    private const DEFAULT_HANDLER = 'default output handler';
-
-    /** Whether strict mode is on only because the handler enabled it. The application may then choose its own ids. */
-    private static bool $forcedStrict = false;
-
     /** The session that was started last. */
     public ?RequestState $state = null;
     /** @var array<string, RequestState> this request's sessions, indexed by every id under which PHP has used them */
@@ -43,25 +38,33 @@ final class Request
     private bool $startsPassive = false;
     /** @var list<string> The options with which the running session_start() reads. */
     private array $readOptions = [];
-    private readonly mixed $time;
-    /** The size of PHP's output buffer before the handler enlarged it, or 0 if there was none. */
-    private ?int $usualBuffer = null;
+    /** The handler's first read, until find() has used its result. */
+    private ?OrdinaryRequest $unusedRead = null;
 
-    /** @param RequestStart|null $start the request's start; if null, each session's start is used */
+    /**
+     * @param RequestStart|null $start the request's start; if null, each session's start is used
+     * @param mixed $time the request's REQUEST_TIME_FLOAT
+     */
     public function __construct(
         private readonly Site $site,
         private readonly bool $chooseIds,
         private ?RequestStart $start,
+        private readonly mixed $time,
     ) {
-        $this->time = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
     }
 
-    /** Turns strict mode on, because only then does PHP let a handler replace an unknown id. */
-    public static function forceStrictMode(): void
+    /** Continues a request that has turned out not to be ordinary, as if it had been here from the start. */
+    public function takeOver(OrdinaryRequest $ordinary): void
     {
-        if (!self::isStrict() && session_status() === PHP_SESSION_NONE && !headers_sent()) {
-            self::$forcedStrict = ini_set('session.use_strict_mode', '1') !== false;
+        $this->bySymfony = $ordinary->bySymfony;
+        $this->headers = $ordinary->headers;
+        $this->unusedRead = $ordinary;
+        if (!$ordinary->isStarted) {
+            $this->givenId = $ordinary->id;
+            return;
         }
+        $this->state = $this->find($ordinary->id);
+        $this->state->takeOver($ordinary);
     }
 
     public function isOver(): bool
@@ -87,6 +90,7 @@ final class Request
         $this->isPassive = $this->isPassive && $this->start !== null;
         $this->givenId = session_id();
         $this->state = null;
+        $this->unusedRead = null;
         $this->headers = headers_list();
     }
 
@@ -101,7 +105,7 @@ final class Request
     public function find(#[\SensitiveParameter] string $id): RequestState
     {
         $known = $this->states[$id] ?? null;
-        $state = $known ?? $this->newState(preg_match('/^[\w,-]{22,256}$/D', $id) ? $id : null);
+        $state = $known ?? $this->newState(preg_match(OrdinaryRequest::ID, $id) ? $id : null);
         $session = $state->session;
         try {
             if ($known || $session->cookieId === null) {
@@ -122,71 +126,21 @@ final class Request
         return $state;
     }
 
+    /** Ends a session_start() that has not finished, and discards the changes of a session that was not saved. */
+    public function abort(): void
+    {
+        $this->givenId = null;
+        if ($this->state?->open) {
+            $this->state->abort();
+        }
+    }
+
     /** Moves the open session to the id that session_regenerate_id() has made. */
     public function takeId(#[\SensitiveParameter] string $id): void
     {
         unset($this->states[$this->state->phpId]);
         $this->states[$id] = $this->state;
         $this->state->idChange()->takeId($id);
-    }
-
-    /** Buffers output, or enlarges the buffer of `output_buffering`. The application's own buffers are left alone. */
-    public function bufferOutput(int $bytes): void
-    {
-        if ($bytes <= 0 || str_contains($_SERVER['HTTP_ACCEPT'] ?? '', 'text/event-stream')) {
-            return;
-        }
-        $top = ob_get_status();
-        $output = '';
-        if ($top) {
-            $isUsual = $top['name'] === self::HANDLER
-                || ($top['name'] === self::DEFAULT_HANDLER && $top['chunk_size'] > 1);
-            if (ob_get_level() !== 1 || !$isUsual || $top['chunk_size'] >= $bytes) {
-                return;
-            }
-            $output = ob_get_clean();
-        }
-        $this->usualBuffer = $top['chunk_size'] ?? 0;
-        ob_start([$this, 'passOutput'], $bytes);
-        echo $output;
-    }
-
-    /** Restores the output buffer's original size, so that a page can stream after closing its session. */
-    public function releaseOutput(): void
-    {
-        if ($this->usualBuffer === null) {
-            return;
-        }
-        $buffers = ob_get_status(full_status: true);
-        $ours = array_shift($buffers);
-        if ($ours === null || !$this->mayRestack($ours, $buffers)) {
-            return;
-        }
-        // Remove all buffers from the top down, and start them again from the bottom up.
-        $contents = array_map(static fn (): string => ob_get_clean(), [$ours, ...$buffers]);
-        if ($this->usualBuffer || $buffers) {
-            ob_start([$this, 'passOutput'], $this->usualBuffer ?: 1);
-        }
-        $this->usualBuffer = null;
-        echo array_pop($contents);
-        foreach ($buffers as $buffer) {
-            ob_start(null, $buffer['chunk_size']);
-            echo array_pop($contents);
-        }
-    }
-
-    /** The output buffer's callback. It runs beforeHeaders() even if the application replaced the header callback. */
-    public function passOutput(string $output, int $phase): string
-    {
-        if ($output !== '' && !($phase & PHP_OUTPUT_HANDLER_CLEAN)) {
-            $this->beforeHeaders();
-        }
-        return $output;
-    }
-
-    public function beforeHeaders(): void
-    {
-        $this->state?->beforeHeaders();
     }
 
     public static function failAfterFatalError(): void
@@ -205,35 +159,15 @@ final class Request
         }
     }
 
-    /**
-     * Whether the lowest output buffer is the handler's, and can be replaced.
-     *
-     * @param array<string, mixed> $lowest
-     * @param list<array<string, mixed>> $above the page's own buffers
-     */
-    private function mayRestack(array $lowest, array $above): bool
-    {
-        if ($lowest['name'] !== self::HANDLER) {
-            return false;
-        }
-        // Keep the handler's output buffer if it holds output, because the page may be relying on that buffering.
-        if ($this->usualBuffer === 0 && $lowest['buffer_used'] && !headers_sent()) {
-            return false;
-        }
-        // Only buffers without a callback can be removed and restored.
-        foreach ($above as $buffer) {
-            if ($buffer['name'] !== self::DEFAULT_HANDLER || ~$buffer['flags'] & PHP_OUTPUT_HANDLER_STDFLAGS) {
-                return false;
-            }
-        }
-        return true;
-    }
-
     /** Reads a session for the first time. Returns the state to use, which is another if `$id` has no session. */
     private function open(RequestState $state, #[\SensitiveParameter] string $id): RequestState
     {
         $session = $state->session;
-        $exists = $session->open($id, [...$this->readOptions, ...$this->site->from()]);
+        $read = $this->unusedRead;
+        $this->unusedRead = null;
+        $exists = $read?->id === $id
+            ? $session->take($id, $read->found, $read->options)
+            : $session->open($id, [...$this->readOptions, ...$this->site->from()]);
         if (!$exists) {
             return $this->findElsewhere($state, $id);
         }
@@ -272,7 +206,8 @@ final class Request
     /** Whether the application has made this id, as in `session_id(session_create_id())`. */
     private function isOwnId(#[\SensitiveParameter] string $id): bool
     {
-        $wantsStrict = self::isStrict() && (!self::$forcedStrict || $this->bySymfony);
+        $wantsStrict = filter_var(ini_get('session.use_strict_mode'), FILTER_VALIDATE_BOOL)
+            && (!SessionHandler::$forcedStrict || $this->bySymfony);
         // Compare only the end of the id, because session_create_id() adds its prefix after calling the handler.
         return ($this->createdId !== null && str_ends_with($id, $this->createdId))
             || (!$wantsStrict && !Input::mayContain($id));
@@ -288,10 +223,5 @@ final class Request
         $this->states = $state?->hasPrivateAlias() ? [$state->phpId => $state] : [];
         $this->previousUser = $state->session->user ?? '';
         $this->firstLogin = null;
-    }
-
-    private static function isStrict(): bool
-    {
-        return filter_var(ini_get('session.use_strict_mode'), FILTER_VALIDATE_BOOL);
     }
 }

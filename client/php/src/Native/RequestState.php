@@ -28,8 +28,8 @@ final class RequestState
     public string $phpId = '';
     /** Whether changes to `$_SESSION` still need to be saved. */
     public bool $open = false;
-    /** A snapshot of the session data and lifetime that were saved at the end of the script. */
-    public ?string $snapshotAtShutdown = null;
+    /** @var array<mixed>|null The snapshot() that was saved at the end of the script. */
+    public ?array $snapshotAtShutdown = null;
     /** Whether the session still has to be migrated from phpredis. PHP cannot decode its data before start(). */
     public bool $hasOldKey = false;
     /** A deferred error, which could not be thrown where it occurred. */
@@ -115,6 +115,19 @@ final class RequestState
         }
         $_SESSION = Bags::join($this->stored);
         $this->open = true;
+    }
+
+    /** Takes the place of start() for a session that has begun as an ordinary request's. */
+    public function takeOver(OrdinaryRequest $ordinary): void
+    {
+        $this->cookie = $ordinary->cookie;
+        $this->phpId = $ordinary->id;
+        $this->open = $ordinary->open;
+        $this->snapshotAtShutdown = $ordinary->snapshotAtShutdown;
+        $this->stored = $ordinary->stored;
+        if ($ordinary->record !== $ordinary->found) {
+            $this->session->adoptWrite($ordinary->version, $this->session->user, $ordinary->record);
+        }
     }
 
     public function rememberFor(int $seconds): void
@@ -245,10 +258,10 @@ final class RequestState
         }
     }
 
-    /** Returns a snapshot of the data and the lifetime, to detect unsaved changes. */
-    public function snapshot(): string
+    /** @return array<mixed> the encoded data and the lifetime, to detect unsaved changes */
+    public function snapshot(): array
     {
-        return serialize([$_SESSION ?? [], $this->session->chosenLifetime()]);
+        return [$this->session->site->codec->encode($_SESSION ?? []), $this->session->chosenLifetime()];
     }
 
     /** Saves everything that the cookie depends on, before the headers are sent. */

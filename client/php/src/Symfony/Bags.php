@@ -76,10 +76,15 @@ final class Bags
      */
     public static function join(array $fields): array
     {
-        foreach (self::entriesIn($fields) as $key) {
-            [$bag, $name] = explode('/', $key, 2);
-            $fields[$bag][$name] ??= $fields[$key];
-            unset($fields[$key]);
+        $entries = self::entriesIn($fields);
+        foreach ($entries ? self::SPLIT : [] as $bag) {
+            $keys = preg_grep("~^$bag/~", $entries);
+            if ($keys) {
+                $values = array_intersect_key($fields, array_flip($keys));
+                $names = substr_replace($keys, '', 0, \strlen("$bag/"));
+                $fields = array_diff_key($fields, $values);
+                $fields[$bag] = ($fields[$bag] ?? []) + array_combine($names, $values);
+            }
         }
         return $fields;
     }

@@ -31,6 +31,9 @@ if (class_exists(SessionHandlerProxy::class)) {
 
         public function getId(): string
         {
+            if (!$this->isOnLongPath()) {
+                return session_id();
+            }
             $request = $this->request();
             $state = $request->state;
             if ($state?->phpId !== session_id()) {
@@ -57,10 +60,15 @@ if (class_exists(SessionHandlerProxy::class)) {
         public function setId(#[\SensitiveParameter] mixed $id): void
         {
             parent::setId($id);
-            $this->request()->state = null;
+            $this->forgetState();
         }
 
         abstract protected function request(): Request;
+
+        abstract protected function isOnLongPath(): bool;
+
+        /** Detaches the handler from the session that was started last. */
+        abstract protected function forgetState(): void;
 
         /** Sets safe cookie defaults. Symfony applies the application's options afterwards. */
         private static function setCookieDefaults(): void
