@@ -18,9 +18,12 @@ function useCloakroom() {
 
 function useFastifySession() {
   const { RedisStore } = require('connect-redis');
+  const store = new RedisStore({ client });
+  // @fastify/session demands this method, which connect-redis lacks. None could be cheaper.
+  store.compareAndSet = (id, _, session, callback) => store.set(id, session, callback);
   app.register(require('@fastify/cookie'));
   app.register(require('@fastify/session'), {
-    store: new RedisStore({ client }),
+    store,
     secret: 'only for measuring, and long enough',
     saveUninitialized: false,
     rolling: false,
