@@ -3,6 +3,7 @@ package cloakroom
 // How a drop-in store converts a library's values to fields, and back.
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -45,6 +46,9 @@ func fieldName[K comparable](key K) string {
 func (d *DropIn[K]) encodeField(key K, value any) (string, error) {
 	_, hasStringKey := any(key).(string)
 	if d.format.IsGob && hasStringKey && survivesJSON(value) {
+		if text, ok := value.(string); ok && needsNoEscapes(text) {
+			return `"` + text + `"`, nil
+		}
 		encoded, _ := json.Marshal(value)
 		return string(encoded), nil
 	}
@@ -54,6 +58,16 @@ func (d *DropIn[K]) encodeField(key K, value any) (string, error) {
 	}
 	encoded, _ := json.Marshal(serialized{Data: data, LongID: d.longID(fieldName(key), value)})
 	return string(encoded), nil
+}
+
+// needsNoEscapes reports whether json.Marshal, which is slow, would only put quotes around text.
+func needsNoEscapes(text string) bool {
+	for _, c := range []byte(text) {
+		if c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+			return false
+		}
+	}
+	return true
 }
 
 // survivesJSON reports whether decodeField restores a value from plain JSON, with its type.
@@ -83,24 +97,39 @@ func (d *DropIn[K]) Join(fields Fields) (values map[K]any, err error) {
 
 // decodeField adds a field's key and value to values. It skips a field that is no JSON.
 func (d *DropIn[K]) decodeField(values map[K]any, name, field string) error {
+	if data := serializedData(field); data != nil {
+		decoded, err := d.format.Unmarshal(data)
+		maps.Copy(values, decoded)
+		return err
+	}
 	if value, ok := parseStringOrInt(field); ok {
 		values[any(name).(K)] = value
 		return nil
 	}
-
-	var wrapper serialized
-	err := json.Unmarshal([]byte(field), &wrapper)
-	if err == nil && wrapper.Data != nil {
-		decoded, err := d.format.Unmarshal(wrapper.Data)
-		maps.Copy(values, decoded)
-		return err
-	}
-
 	var value any
 	if err := json.Unmarshal([]byte(field), &value); err == nil {
 		values[any(name).(K)] = value
 	}
 	return nil
+}
+
+// serializedData returns the Data of a [serialized] field, or nil for any other. Most have nothing
+// but Data, and need no JSON decoder.
+func serializedData(field string) []byte {
+	if !strings.HasPrefix(field, "{") {
+		return nil
+	}
+	rest, hasPrefix := strings.CutPrefix(field, `{"go":"`)
+	if text, hasSuffix := strings.CutSuffix(rest, `"}`); hasPrefix && hasSuffix {
+		if data, err := base64.StdEncoding.DecodeString(text); err == nil {
+			return data
+		}
+	}
+	var wrapper serialized
+	if err := json.Unmarshal([]byte(field), &wrapper); err != nil {
+		return nil
+	}
+	return wrapper.Data
 }
 
 // parseStringOrInt reads the most common fields without the JSON decoder, which is slow and would
@@ -120,9 +149,14 @@ func parseStringOrInt(field string) (value any, ok bool) {
 // diff returns the changes that turn old into next. It skips a name for which next has "".
 func (d *DropIn[K]) diff(old, next Fields) Fields {
 	changes := Fields{}
-	for name := range old.with(next) {
-		if !d.isSameValue(name, old[name], next[name]) {
-			changes[name] = next[name]
+	for name, field := range next {
+		if field != "" && !d.isSameValue(name, old[name], field) {
+			changes[name] = field
+		}
+	}
+	for name, field := range old {
+		if _, isKept := next[name]; !isKept && !d.isSameValue(name, field, "") {
+			changes[name] = ""
 		}
 	}
 	return changes

@@ -54,7 +54,7 @@ func (f Fields) apply(changes Fields) {
 
 // with returns a copy of f with the changes.
 func (f Fields) with(changes Fields) Fields {
-	result := Fields{}
+	result := make(Fields, len(f))
 	result.apply(f)
 	result.apply(changes)
 	return result

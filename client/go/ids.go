@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"strings"
+	"sync"
 )
 
 const (
@@ -36,19 +37,26 @@ func placedID(slotKey, seed string) string {
 	}
 }
 
-// suffixForSlot looks for two letters with which head belongs to the slot.
+// suffixForSlot returns two letters with which head belongs to the slot, if there are any.
 func suffixForSlot(head string, slot uint16) (suffix string, ok bool) {
-	headCRC := crc16(0, head)
+	letters := suffixes()[crc16(0, head+"\x00\x00")%slotCount^slot]
+	return string(letters[:]), letters[0] != 0
+}
+
+// suffixes has the first two letters that flip the given bits of an id's slot. The checksum is
+// linear, so they flip the same bits after every head.
+var suffixes = sync.OnceValue(func() *[slotCount][2]byte {
+	var table [slotCount][2]byte
 	for _, first := range []byte(idLetters) {
 		for _, second := range []byte(idLetters) {
-			letters := []byte{first, second}
-			if crc16(headCRC, string(letters))%slotCount == slot {
-				return string(letters), true
+			letters := [2]byte{first, second}
+			if entry := &table[crc16(0, string(letters[:]))%slotCount]; entry[0] == 0 {
+				*entry = letters
 			}
 		}
 	}
-	return "", false
-}
+	return &table
+})
 
 // hashTagOf returns the part of a key that decides its slot: that in braces, or else all of it.
 func hashTagOf(key string) string {

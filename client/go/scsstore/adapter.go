@@ -2,10 +2,10 @@ package scsstore
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"maps"
-	"strconv"
-	"strings"
+	"slices"
 	"time"
 
 	cloakroom "cloakroom.example/cloakroom.git/client/go"
@@ -13,6 +13,9 @@ import (
 
 // deadlineKey is the field with scs's deadline. Every session of this store has it.
 const deadlineKey = ".deadline"
+
+// lengthSize is how many bytes pack uses for a length.
+const lengthSize = 4
 
 // adapter is the manager's store and its codec. scs passes a session from its codec to its store as
 // bytes. Being both, the adapter can keep the session's fields apart in them: see pack.
@@ -70,10 +73,15 @@ func (adapter) All() (map[string][]byte, error) {
 }
 
 func (a adapter) Encode(deadline time.Time, values map[string]any) ([]byte, error) {
-	fields, err := a.core.Split(withDeadline(values, deadline))
+	fields, err := a.core.Split(values)
 	if err != nil {
 		return nil, err
 	}
+	own, err := a.core.Split(withDeadline(nil, deadline))
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(fields, own)
 	return pack(fields), nil
 }
 
@@ -99,25 +107,41 @@ func withDeadline(values map[string]any, deadline time.Time) map[string]any {
 	return all
 }
 
-// pack writes each quoted name, its field, and a zero byte, which JSON never has.
+// pack writes two lengths, the name and the field for each of the fields.
 func pack(fields cloakroom.Fields) []byte {
-	var b []byte
+	size := 0
 	for name, field := range fields {
-		b = strconv.AppendQuote(b, name)
-		b = append(b, field...)
-		b = append(b, 0)
+		size += 2*lengthSize + len(name) + len(field)
+	}
+	b := make([]byte, 0, size)
+	for name, field := range fields {
+		b = binary.LittleEndian.AppendUint32(b, uint32(len(name)))
+		b = binary.LittleEndian.AppendUint32(b, uint32(len(field)))
+		b = append(append(b, name...), field...)
 	}
 	return b
 }
 
-// unpack reverses pack.
+// unpack reverses pack. It returns nil for any other bytes.
 func unpack(b []byte) cloakroom.Fields {
-	fields := make(cloakroom.Fields, 16)
-	isSeparator := func(r rune) bool { return r == 0 }
-	for entry := range strings.FieldsFuncSeq(string(b), isSeparator) {
-		quoted, _ := strconv.QuotedPrefix(entry)
-		name, _ := strconv.Unquote(quoted)
-		fields[name] = entry[len(quoted):]
+	text := string(b) // All names and fields share this one copy.
+	flat := make([]string, 0, 32)
+	for at := 0; at < len(b); {
+		if len(b)-at < 2*lengthSize {
+			return nil
+		}
+		nameSize := int64(binary.LittleEndian.Uint32(b[at:]))
+		fieldSize := int64(binary.LittleEndian.Uint32(b[at+lengthSize:]))
+		entry := text[at+2*lengthSize:]
+		if nameSize+fieldSize > int64(len(entry)) {
+			return nil
+		}
+		flat = append(flat, entry[:nameSize], entry[nameSize:][:fieldSize])
+		at += 2*lengthSize + int(nameSize+fieldSize)
+	}
+	fields := make(cloakroom.Fields, len(flat)/2)
+	for pair := range slices.Chunk(flat, 2) {
+		fields[pair[0]] = pair[1]
 	}
 	return fields
 }
