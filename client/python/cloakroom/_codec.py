@@ -1,10 +1,11 @@
 """Converts between the data of a session and its stored fields, one field for each key."""
 
+import enum
 import json
 import pickle
 import re
 import secrets
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any
 
@@ -14,7 +15,12 @@ Data = dict[str, Any]
 Fields = dict[str, bytes]
 Fingerprints = dict[str, object]
 
-_IMMUTABLE = {str, int, float, bool}
+
+class _Missing(enum.Enum):
+    MISSING = enum.auto()
+
+
+MISSING: Any = _Missing.MISSING  # Unlike a plain object, it survives pickling and copying.
 INTEGER = re.compile(rb"-?[0-9]+")
 # A random separator between fields that are parsed as one JSON array. No field can contain it, so a
 # malformed field cannot forge its neighbor's value.
@@ -27,19 +33,54 @@ def plain_json(array: str) -> Any:
     return _DECODER.raw_decode(array)[0]
 
 
-def _pickled(value: Any) -> bytes | None:
+class Unread:
+    """Stands in for the values of a session that its data has not decoded: see _lazy.py. It decodes
+    each field once, so that copies of the data get the same objects."""
+
+    def __init__(self, codec: "Codec", fields: Fields) -> None:
+        self._codec = codec
+        self._fields = fields
+        self._values: Data = {}  # MISSING for an unreadable field.
+        self.fingerprints: Fingerprints = {}  # Of the values as they were decoded.
+
+    def decode(self, key: str) -> Any:
+        """Returns the key's value, or MISSING if it is unreadable."""
+        if key not in self._values:
+            self.decode_together((key,))
+        return self._values[key]
+
+    def decode_together(self, keys: Iterable[str]) -> None:
+        new_keys = [key for key in keys if key not in self._values]
+        data = self._codec.data({key: self._fields[key] for key in new_keys if key in self._fields})
+        self.fingerprints.update(fingerprints(data))
+        for key in new_keys:
+            self._values.setdefault(key, data.get(key, MISSING))  # Another thread may be first.
+
+    def is_unreadable(self, key: str) -> bool:
+        return self._values.get(key) is MISSING
+
+
+_IMMUTABLE = {str, int, float, bool, type(None), Unread}
+
+
+def _pickled(value: Any) -> object:
     try:
         return pickle.dumps(value)
     except Exception:
         # A value that cannot be pickled has no fingerprint, so each commit serializes it.
-        return None
+        return MISSING
 
 
 def fingerprints(data: Data) -> Fingerprints:
     """Returns a fingerprint of each value, to detect changes at any depth. Fingerprints are much
-    cheaper than serializing, and are only compared, never unpickled."""
-    return {str(key): value if type(value) in _IMMUTABLE else _pickled(value)
-            for key, value in data.items()}
+    cheaper than serializing, and are only compared, never unpickled. An immutable value is its own
+    fingerprint."""
+    return {key: value if type(value) in _IMMUTABLE else _pickled(value)
+            for key, value in dict.items(data)}
+
+
+def _never() -> bool:
+    return False
 
 
 @dataclass
@@ -49,6 +90,8 @@ class Codec:
     # For JSON fields: decodes a whole array at once, which is much faster than `loads` on each.
     loads_array: Callable[[str], Any] | None = None
     encoding: str = "utf-8"  # The text encoding of JSON fields.
+    # Whether a session that is opened now may decode its values only when they are used.
+    is_lazy: Callable[[], bool] = _never
 
     # Integers are stored as plain digits with any serializer, so that SESSION.INCR works on them.
     def encode(self, value: Any) -> bytes:
@@ -80,20 +123,43 @@ class Codec:
 
     def fields(self, data: Data, old: Fields, old_fingerprints: Fingerprints
                ) -> tuple[Fields, Fingerprints]:
-        """Encodes the changed values. Unchanged values keep their stored bytes."""
-        fields = {}
-        new_fingerprints = fingerprints(data)
-        for key, value in data.items():
-            name = str(key)
-            before = old_fingerprints.get(name)
-            if before is not None:
-                # Equal numbers such as 1, 1.0 and True are serialized differently.
-                now = new_fingerprints[name]
-                is_same = now is before or (isinstance(now, (str, bytes)) and now == before)
-            else:  # Compare re-encoded values, because decoding and encoding can change the bytes.
-                is_same = name in old and self.encode(value) == self.encode(self.decode(old[name]))
-            fields[name] = old[name] if is_same else self.encode(value)
+        """Encodes the changed values. Unchanged values keep their stored bytes, and unread ones are
+        not even decoded. As `data` does, it drops unreadable fields from `old`."""
+        fields = old.copy()
+        new_fingerprints = old_fingerprints.copy()
+        for key in old.keys() - dict.keys(data):
+            del fields[key]
+            before = new_fingerprints.pop(key, None)
+            if type(before) is Unread and before.is_unreadable(key):
+                del old[key]
+        # Only these can have changed: each of the others is still the same immutable object.
+        suspects = {str(key): value.decode(key) if type(value) is Unread else value
+                    for key, value in dict.items(data)
+                    if value is not old_fingerprints.get(key, MISSING)}
+        for key, now in fingerprints(suspects).items():
+            if suspects[key] is not MISSING:
+                new_fingerprints[key] = now
+                fields[key] = self._field(key, suspects[key], now, old, old_fingerprints)
         return fields, new_fingerprints
+
+    def _field(self, key: str, value: Any, now: object, old: Fields,
+               old_fingerprints: Fingerprints) -> bytes:
+        """Returns the old field if it has this value, whose fingerprint is `now`."""
+        if key not in old:
+            return self.encode(value)
+        before = old_fingerprints.get(key, MISSING)
+        if type(before) is Unread:
+            before = before.fingerprints.get(key, MISSING)
+        if before is not MISSING:
+            # Equal numbers such as 1, 1.0 and True are serialized differently.
+            is_same = now is before or (isinstance(now, (str, bytes)) and now == before)
+            return old[key] if is_same else self.encode(value)
+        field = self.encode(value)
+        try:  # Compare re-encoded values, because decoding and encoding can change the bytes.
+            is_same = field == old[key] or field == self.encode(self.decode(old[key]))
+        except Exception:  # The new value replaces an unreadable one.
+            is_same = False
+        return old[key] if is_same else field
 
     def portable(self, data: Data) -> Fields:
         """Encodes migrated data, skipping unsupported values. The old store may use pickle."""

@@ -258,7 +258,7 @@ class RequestSession(Reader, Impersonation):
         rotate = self._rotate_command(token, saved, {}, "GRACE", 0,
                                       *self._timeouts(self.user, saved.lifetime),
                                       "META", 1, RECONNECT, secrets.token_hex(4))
-        return self._rotate(token, self.user, saved, rotate())
+        yield from self._rotate(token, self.user, saved, rotate())
 
     # Logging out.
 

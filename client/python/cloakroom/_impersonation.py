@@ -24,6 +24,7 @@ from typing import Any
 from ._codec import Data
 from ._errors import Blocked, NoSession, Replaced, Revoked, SessionLimit, UserMismatch, log
 from ._format import PRIVATE
+from ._lazy import lazy_copy
 from ._login import Login
 from ._replies import ACTING_AS, named
 from ._store import FindEmployee, is_blank
@@ -103,7 +104,7 @@ class Impersonation(Login):
         if key is None or not user:
             return False
         if self.acting_as:
-            data = dict(data)  # The store's own reads must not reach WatchesReads.
+            data = lazy_copy(data)  # The store's own reads must not reach WatchesReads.
         has_changed_user = is_login or user != self._saved.user_in_data
         if self.is_doubtful_switch(data):
             return has_changed_user

@@ -18,7 +18,7 @@ from typing import Any
 from . import _login_marker
 from ._activity import PASSIVE
 from ._bearer import NO_ID, FindHeader
-from ._codec import Fields
+from ._codec import Data, Fields
 from ._context import Context
 from ._device_state import DeviceState
 from ._errors import CookieNotSendable, Replaced, invariant, is_disk_full
@@ -236,8 +236,8 @@ class Issuer(Record, DeviceState):
         changes = self._changes(new, private, also_remove)
         return functools.partial(self._send_write, "ROTATE", "TO", token, *args, *changes)
 
-    def _rotate(self, token: str, user: str, new: Snapshot, rotation: Plan[Any]) -> Plan[None]:
-        """Runs a command from `_rotate_command`, and continues under `token`."""
+    def _rotate(self, token: str, user: str, new: Snapshot, rotation: Plan[Any]) -> Plan[Data]:
+        """Runs a command from `_rotate_command`, continues under `token`, and returns the reply."""
         assert self.token is not None
         old_token = self.token
         reply = yield from self._issue(token, user, rotation)
@@ -247,6 +247,7 @@ class Issuer(Record, DeviceState):
             self._cookie_use = CookieUse.RENEWED
         yield from self._record_write(token, user, new, issued["version"])
         self._delete_from_old_store(old_token)
+        return issued
 
     # Destroying tokens.
 

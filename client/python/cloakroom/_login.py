@@ -14,6 +14,7 @@ import contextlib
 import functools
 import time
 from collections.abc import Mapping
+from datetime import datetime
 from typing import Any, NamedTuple
 
 from . import _login_marker
@@ -43,6 +44,13 @@ class _Duplicate(NamedTuple):
     token: str
     handle: str
     auth_at: int
+
+
+def _ends_in_time(issued: Data, new: Snapshot) -> bool:
+    """Whether the reply to a login or a new session shows that its timeouts need no adjusting."""
+    wanted_end = time.time() + time_left(new.lifetime)
+    deadline: float = issued.get("deadline", 0) / 1000
+    return wanted_end - 1 <= deadline <= wanted_end + SLACK_S
 
 
 class Login(Issuer):
@@ -279,11 +287,12 @@ class Login(Issuer):
             rotation = rotate()
         else:
             rotation = self._unless_revoked(user, rotate)
-        yield from self._rotate(token, user, new, rotation)
+        issued = yield from self._rotate(token, user, new, rotation)
         self._record_meta(meta)
         self.has_logged_in = True
         yield from self._apply_concurrent_changes(self._left_session)
-        yield from self._fit_lifetime()
+        if isinstance(new.lifetime, datetime) or not _ends_in_time(issued, new):
+            yield from self._fit_lifetime()
 
     def _unless_revoked(self, user: str, login: Command) -> Plan[Any]:
         """Sends a login with its start time, so that the server can uphold the rule "a revocation
@@ -419,9 +428,7 @@ class Login(Issuer):
         yield from self._record_write(token, user, new, version)
         yield from self._apply_concurrent_changes(self._left_session or previous)
         yield from self._end_previous_session(previous)
-        wanted_end = time.time() + time_left(new.lifetime)
-        deadline = issued.get("deadline", 0) / 1000
-        if not wanted_end - 1 <= deadline <= wanted_end + SLACK_S:
+        if not _ends_in_time(issued, new):
             yield from self._fit_lifetime()
 
     # Leaving the previous session.

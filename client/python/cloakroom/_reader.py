@@ -149,7 +149,7 @@ class Reader(Issuer):
         has_newest_field = NEWEST in fields
         self.store.hide_private(fields)
         acting_as = self._acting_as(stored) if meta.get(ACTING_AS) else ""
-        data = self.store.data(fields, acting_as or user)
+        data = self.store.data(fields, acting_as or user, may_defer=True)
         end, written_version = data.pop(VALID_UNTIL, (0, None))
         lifetime = self._lifetime_of(data)
         if self._reads_prolong:

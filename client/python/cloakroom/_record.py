@@ -113,6 +113,8 @@ class Record:
     def changes_key(self, key: str, data: Data) -> bool:
         saved = self._saved
         part = {key: data[key]} if key in data else {}
+        if not part and key not in saved.fields:
+            return False
         fields, _ = self.store.codec.fields(part, saved.fields, saved.fingerprints)
         return fields.get(key) != saved.fields.get(key)
 

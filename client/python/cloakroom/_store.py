@@ -1,6 +1,7 @@
 """What all requests of an application share: its settings, how to find a session's user, and the
 commands that address a session by its token."""
 
+import functools
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -12,6 +13,7 @@ from ._clock import monotonic
 from ._codec import Codec, Data, Fields
 from ._errors import Replaced
 from ._format import PRIVATE
+from ._lazy import lazy_data
 from ._redis_py import CLIENT_ERRORS, LOST, NO_PERMISSION
 from ._replies import VALID_UNTIL, Stored, joined, named, stored, text
 from ._send import Command, send
@@ -244,10 +246,11 @@ class Store:
         """Returns the user that a session's fields name, or "" if they name none."""
         return self.user_of(self.codec.data(fields))
 
-    def data(self, fields: Fields, user: str) -> Data:
+    def data(self, fields: Fields, user: str, may_defer: bool = False) -> Data:
         """Decodes a session's fields. `user` is whom the application may see according to the
-        server, and a key that names any other user is dropped."""
-        data = self.codec.data(fields)
+        server, and a key that names any other user is dropped. With `may_defer`, the result may
+        be a LazyData."""
+        data = lazy_data(self.codec, fields) if may_defer else self.codec.data(fields)
         if self.user_of(data) in ("", user):
             return data
         if not isinstance(self.user, str):
@@ -255,14 +258,18 @@ class Store:
         del data[self.user]
         return data
 
+    @functools.cached_property
+    def _hidden_fields(self) -> frozenset[str]:
+        return PRIVATE.difference(self.adapter_fields)
+
     def storable(self, data: Data) -> Data:
         """Returns the part of the session data that is stored."""
-        if PRIVATE.isdisjoint(data):
+        if dict.keys(data).isdisjoint(self._hidden_fields):
             return data
-        return {key: data[key] for key in data if key not in PRIVATE or key in self.adapter_fields}
+        return {key: value for key, value in data.items() if key not in self._hidden_fields}
 
     def hide_private(self, fields: Fields) -> None:
         """Removes the private fields, apart from `adapter_fields` and VALID_UNTIL."""
-        for name in PRIVATE.intersection(fields):
-            if name != VALID_UNTIL and name not in self.adapter_fields:
+        for name in fields.keys() & self._hidden_fields:
+            if name != VALID_UNTIL:
                 del fields[name]

@@ -1,6 +1,7 @@
 """Makes session tokens in a chosen cluster slot."""
 
 import binascii
+import functools
 import hmac
 import itertools
 import json
@@ -17,8 +18,12 @@ class TokenForm:
     def __init__(self, alphabet: str, length: int) -> None:
         self._letters = (alphabet.encode() * 256)[:256]
         self._head_length = length - 2
-        self._suffixes = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(pair)
-                          for pair in itertools.product(alphabet.encode(), repeat=2)}
+        self._alphabet = alphabet.encode()
+
+    @functools.cached_property
+    def _suffixes(self) -> dict[int, bytes]:
+        return {binascii.crc_hqx(pair, 0) % REDIS_CLUSTER_HASH_SLOTS: pair
+                for pair in map(bytes, itertools.product(self._alphabet, repeat=2))}
 
     def random(self, slot_of: str) -> str:
         """Returns a random token in the slot of the given user id or token."""

@@ -235,13 +235,16 @@ class Awaiting(Sender, Awaits):
         fix_asyncio_hiredis()
         suspend_retries_while_we_repeat()
         given: Any = redirect(None) if redirect else self._client
-        client = client_for_loop(given) if is_asyncio(given) else given
+        is_async = is_asyncio(given)
+        client = client_for_loop(given) if is_async else given
         repeats = not is_raw and is_repeatable(command)
+        is_direct = repeats and is_async and _direct.is_plain(client)
         attempts = None
         while True:
             sent_at, earlier = monotonic(), we_repeat.set(repeats)
             try:
-                reply = await _attempt(client, command)
+                reply = await (_direct.execute_async(client.connection_pool, command) if is_direct
+                               else _attempt(client, command))
             except Exception as caught:
                 error = self._translated(caught, client, command)
             else:

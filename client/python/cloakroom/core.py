@@ -50,7 +50,9 @@ class _Store(Store):
     user_finder: Store | None = None  # Finds the user in the data, if the option `user` is set.
 
     def storable(self, data: Data) -> Data:
-        return {key: value for key, value in data.items() if key != _USER}
+        stored = data.copy()
+        stored.pop(_USER, None)
+        return stored
 
     def hide_private(self, fields: Fields) -> None:
         if LIFETIME in fields:
@@ -61,7 +63,7 @@ class _Store(Store):
     def stored_user(self, fields: Fields) -> str:
         return self.user_finder.stored_user(fields) if self.user_finder else ""
 
-    def data(self, fields: Fields, user: str) -> Data:
+    def data(self, fields: Fields, user: str, may_defer: bool = False) -> Data:
         return Store.data(self.user_finder or self, fields, user) | {_USER: user}
 
 
@@ -286,8 +288,8 @@ class _Session(DeviceCalls):
             self._core.detect_bearer(header, cookie)
         return self._core.presented_id(cookie) if self.is_bearer else cookie
 
-    def _open(self, cookie: str | None, meta: Mapping[str, str] | None, *,
-              can_set_cookie: bool, form: tuple[str, ...] = ()) -> Plan[None]:
+    def _begin(self, cookie: str | None, meta: Mapping[str, str] | None, *,
+               can_set_cookie: bool, form: tuple[str, ...] = ()) -> None:
         core = self._core
         self._cookie = cookie
         core.meta = meta or {}
@@ -296,9 +298,9 @@ class _Session(DeviceCalls):
             core.socket_access = SocketAccess(core.store)
         core.request_cookie = cookie
         core.form = form
-        if cookie:
-            data = yield from core.open(cookie)
-            self._set_data(data)
+
+    def _read(self, cookie: str) -> Plan[None]:
+        self._set_data((yield from self._core.open(cookie)))
 
     def _with_login_stored(self) -> Plan[RequestSession]:
         if self.user:
@@ -357,7 +359,7 @@ class _Session(DeviceCalls):
             # Send the cookie again only after a write has confirmed that its id is current.
             yield from self._write_core_session(core.commit, core.shown_user, extended)
             self._extends_cookie = True
-        elif core.has_changed(self._data_with(self._private)):
+        else:
             yield from self._write_core_session(core.commit, core.shown_user, self._private)
 
     def _is_cookie_due(self, extended: Data) -> bool:
@@ -375,13 +377,17 @@ class _Session(DeviceCalls):
 
     def _data_with(self, private: Data) -> Data:
         """Returns the data to store. The application's keys cannot replace private fields."""
-        return {key: value for key, value in self.data.items() if key not in PRIVATE} | private
+        data = dict(self.data)
+        for key in data.keys() & PRIVATE:
+            del data[key]
+        data.update(private)
+        return data
 
     def _write_core_session(self, operation: Callable[[Data], Plan[None]], user: str,
                             private: Data) -> Plan[None]:
         """Passes the data to an operation of the core. The core sees a login or logout if `user`
         is not the session's user."""
-        data = self._data_with(private) | {_USER: user}
+        data = self._data_with(private | {_USER: user})
         yield from operation(data)
         self._core.store.copy_impersonator(data, self.data)
         self._private = private
@@ -459,7 +465,9 @@ class Sessions(_Sessions):
         session._core.activity = PASSIVE if passive else ORDINARY
         session._core.find_header = header
         cookie = session._id_in(cookie, header)
-        session._run(session._open(cookie, meta, can_set_cookie=can_set_cookie, form=form))
+        session._begin(cookie, meta, can_set_cookie=can_set_cookie, form=form)
+        if cookie:
+            session._run(session._read(cookie))
         return session
 
 
@@ -476,5 +484,7 @@ class AsyncSessions(_Sessions):
         session._core.activity = PASSIVE if passive else ORDINARY
         session._core.find_header = header
         cookie = session._id_in(cookie, header)
-        await session._run(session._open(cookie, meta, can_set_cookie=can_set_cookie, form=form))
+        session._begin(cookie, meta, can_set_cookie=can_set_cookie, form=form)
+        if cookie:
+            await session._run(session._read(cookie))
         return session

@@ -141,6 +141,17 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
         await self.visit(lambda session: StreamingResponse(body(session)))
         self.assertEqual(self.sees(self.cookie), ("ana", {"sent": True}))
 
+    async def test_stream_saves_a_nested_change_and_a_logout(self):
+        async def body(change):
+            yield "begun"
+            change()
+
+        await self.visit(lambda session: session.update(cart=[1]))
+        await self.visit(lambda session: StreamingResponse(body(session["cart"].clear)))
+        self.assertEqual(self.sees(self.cookie), ("ana", {"cart": []}))
+        await self.visit(lambda session: StreamingResponse(body(session.clear)))
+        self.assertEqual(self.sees(self.cookie), (None, {}))
+
     async def test_stream_ends_other_devices_after_a_renewal_or_another_login(self):
         async def body(session, meanwhile):
             yield "begun"

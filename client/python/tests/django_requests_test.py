@@ -113,7 +113,7 @@ class Failures(DjangoCase):
         self.assert_sees(None, 3)
 
     def test_outage_at_any_login_command_leaves_a_valid_cookie(self):
-        for spared, executed in itertools.product(range(6), (False, True)):
+        for spared, executed in itertools.product(range(5), (False, True)):
             self.visit(auth.logout)
             self.fill_cart()
             with self.outage(spared, executed):

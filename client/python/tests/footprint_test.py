@@ -56,7 +56,7 @@ class DjangoFootprintTest(DjangoCase):
             self.fill_cart()
             old = self.key
             self.log_in()
-        self.assertEqual(sent, ["PUT", "GET", "ROTATE", "GET", *LOGIN_MARKER, "GET"])
+        self.assertEqual(sent, ["PUT", "GET", "ROTATE", *LOGIN_MARKER, "GET"])
         self.assertEqual(stored(old), {})
         self.assert_sees(ANA, 3)
 
@@ -170,7 +170,7 @@ class FlaskFootprintTest(FlaskCase):
         with commands(self) as sent:
             self.visit(lambda: flask_session.update(cart=3))
             self.visit(lambda: flask_login.login_user(User("ana")))
-        self.assertEqual(sent, ["ANON", "GET", "ROTATE", "GET", *LOGIN_MARKER])
+        self.assertEqual(sent, ["ANON", "GET", "ROTATE", *LOGIN_MARKER])
 
     def test_cookie_that_outlasts_the_policy_adds_no_version(self) -> None:
         self.app.permanent_session_lifetime = 90 * 86400
@@ -192,4 +192,4 @@ class AsgiFootprintTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
             self.jar["session"] = ""
             await self.visit(lambda session: session.update(cart=3))
             await self.visit(lambda session: session.login("bob"))
-        self.assertEqual(sent, ["ANON", "GET", "SECRET", "ROTATE", "GET", *LOGIN_MARKER])
+        self.assertEqual(sent, ["ANON", "GET", "SECRET", "ROTATE", *LOGIN_MARKER])

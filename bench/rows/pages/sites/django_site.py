@@ -5,7 +5,7 @@ from django.conf import settings  # type: ignore[import]
 from django.contrib import auth  # type: ignore[import]
 from django.core.wsgi import get_wsgi_application  # type: ignore[import]
 
-from python_data import IS_CLOAKROOM, LIFETIME_S, NAMESPACE, URL, change
+from python_data import IS_CLOAKROOM, LIFETIME_S, NAMESPACE, URL, change  # type: ignore[import]
 
 
 def view(request: http.HttpRequest, page: str) -> http.HttpResponse:

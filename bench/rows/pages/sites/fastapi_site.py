@@ -4,7 +4,7 @@ import redis.asyncio
 from fastapi import FastAPI, Request  # type: ignore[import]
 from fastapi.responses import PlainTextResponse  # type: ignore[import]
 
-from python_data import IS_CLOAKROOM, LIFETIME_S, NAMESPACE, URL, change
+from python_data import IS_CLOAKROOM, LIFETIME_S, NAMESPACE, URL, change  # type: ignore[import]
 
 app = FastAPI()
 if IS_CLOAKROOM:

@@ -3,7 +3,7 @@
 import redis
 from flask import Flask, request, session
 
-from python_data import IS_CLOAKROOM, LIFETIME_S, NAMESPACE, URL, change
+from python_data import IS_CLOAKROOM, LIFETIME_S, NAMESPACE, URL, change  # type: ignore[import]
 
 app = Flask(__name__)
 app.config.update(SECRET_KEY="of the benchmark", PERMANENT_SESSION_LIFETIME=LIFETIME_S)

@@ -221,8 +221,10 @@ class SessionMiddleware:
             session._core.activity = PASSIVE
         elif _activity.has_passive_views and scope["type"] == "http":
             session._core.activity = UNDECIDED
-        await session._run(session._open(cookie, session._core.meta, form=form_of(scope),
-                                         can_set_cookie=scope["type"] == "http"))
+        session._begin(cookie, session._core.meta, form=form_of(scope),
+                       can_set_cookie=scope["type"] == "http")
+        if cookie:
+            await session._run(session._read(cookie))
         if session._core.activity is UNDECIDED:
             session._await_endpoint(scope)
         scope["session"] = session
@@ -245,7 +247,8 @@ class SessionMiddleware:
             headers = self._cookie.rename_inner(headers)
         elif inner is session and self._cookie.is_deleted_by(headers):
             session.clear()  # Deleting the cookie is a logout, as with Starlette's signed cookies.
-        may_extend = not session._core.socket_access and not is_shared(headers)
+        core = session._core
+        may_extend = bool(core.token) and not core.socket_access and not is_shared(headers)
         cookie = await session._finish(extend_cookie=may_extend)
         headers = self._with_id(scope, session, headers)
         if cookie or session.accessed:

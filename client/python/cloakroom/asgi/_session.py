@@ -169,12 +169,21 @@ class Session(AsyncSession, WatchesImpersonator, dict[str, Any]):
         renew = functools.partial(core.renew, has_grace=has_grace, has_login_in_data=has_login)
         return self._replace_id(renew, core.shown_user, self._private)
 
+    def _has_unsaved_changes(self) -> bool:
+        """Usually false for a request without a session, and once the response has begun."""
+        core = self._core
+        if self._cleared or core.has_assigned_impersonator or self._lock.locked():
+            return True
+        return core.has_changed(self._data_with(self._private)) if core.token else bool(self)
+
     async def _finish(self, *, extend_cookie: bool = False) -> Cookie | None:
         """Commits the session for the middleware. If another request has logged out meanwhile, the
         changes are dropped with a warning, and the response goes out without a cookie."""
         self._decide()
+        may_send_cookie = self._core.token and self._core.can_send_cookie
         try:
-            await self.commit(extend_cookie=extend_cookie)
+            if may_send_cookie or self._has_unsaved_changes():
+                await self.commit(extend_cookie=extend_cookie)
         except NoSession:
             if self._core.socket_access:
                 # If the session lives on under an id that this socket lacks, data has been lost.
@@ -187,9 +196,10 @@ class Session(AsyncSession, WatchesImpersonator, dict[str, Any]):
         return self.cookie
 
     async def _run(self, plan: Plan[T]) -> T:
-        def after_clearing() -> Plan[T]:
-            if self._cleared:
-                yield from self._core.log_out()
-                self._cleared = False
-            return (yield from plan)
-        return await super()._run(after_clearing())
+        return await super()._run(self._after_clearing(plan))
+
+    def _after_clearing(self, plan: Plan[T]) -> Plan[T]:
+        if self._cleared:
+            yield from self._core.log_out()
+            self._cleared = False
+        return (yield from plan)

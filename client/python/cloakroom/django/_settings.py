@@ -119,13 +119,19 @@ def _take_over() -> TakeOver | None:
     return TakeOver(OldEngines(cloakroom), since, keep) if since else None
 
 
+def _always() -> bool:
+    return True
+
+
 def _codec() -> Codec:
     serializer = import_string(settings.SESSION_SERIALIZER)()
     is_json = type(serializer).loads is JSONSerializer.loads
     # Reuse one encoder. Django's JSONSerializer builds a new one for each value.
     dumps = (json.JSONEncoder(separators=(",", ":")).encode if type(serializer) is JSONSerializer
              else serializer.dumps)
-    return Codec(dumps, serializer.loads, plain_json if is_json else None, "latin-1")
+    if not is_json:  # Its `loads` may query the database, which an async view cannot do later.
+        return Codec(dumps, serializer.loads)
+    return Codec(dumps, serializer.loads, plain_json, "latin-1", _always)
 
 
 def _label(data: Data) -> str:

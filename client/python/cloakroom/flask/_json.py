@@ -39,4 +39,8 @@ def codec(serializer: Any) -> Codec:
     def loads_array(text: str) -> Any:
         return decoder.raw_decode(text)[0] if _has_default_provider() else serializer.loads(text)
 
-    return Codec(dumps, general.loads, loads_array)
+    def is_lazy() -> bool:
+        """The application's own tags and provider may need its context, which ends too early."""
+        return len(serializer.order) == len(serializer.default_tags) and _has_default_provider()
+
+    return Codec(dumps, general.loads, loads_array, is_lazy=is_lazy)

@@ -246,7 +246,7 @@ class RememberMe:
         may_log_in = self._may_log_in_automatically()
         if not may_log_in:
             return None
-        before = dict(session)
+        before = session.copy()
         user = load_user()
         session._core.mark_login_automatic()
         try:

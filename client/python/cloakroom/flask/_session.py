@@ -18,6 +18,7 @@ from .._devices import Devices
 from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch
 from .._format import EXPIRES
 from .._impersonation import WatchesImpersonator
+from .._lazy import LazyData, lazy_copy, raw_items
 from .._state import ENDED, NEW
 from .._updates import register_session
 from .._wire import Plan
@@ -44,7 +45,7 @@ class LoginState(Protocol):
     def store_login(self) -> None: ...
 
 
-class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
+class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession, LazyData):
     """The type of `flask.session` when CloakroomInterface is in use."""
 
     # When the user's credentials were read (`User.at`). The login then raises Revoked if the user
@@ -67,14 +68,14 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
         self._sent_expires = self._expires  # The expiry of the cookie that the browser has.
         self._logging_in = False
         self._loaded = data  # The loaded data, minus the keys that have been assigned since.
-        super().__init__(data)
+        super().__init__(raw_items(data))
         self.new = core.token is None
         self._watch_reads()
         register_session(self)
 
     def __setitem__(self, key: str, value: Any) -> None:
         super().__setitem__(key, value)
-        self._loaded.pop(key, None)
+        dict.pop(self._loaded, key, None)
         # Detect a login by Flask-Login's assignment of `_id`, which precedes its login signal. The
         # signal would be too late, because its receivers run in any order.
         if key == "_id" and self._remember_me:
@@ -99,7 +100,10 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Copies and pickles of a session contain only its data."""
-        return SecureCookieSession, (dict(self),)
+        return SecureCookieSession, (self.copy(),)
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self.copy()!r}>"
 
     @property
     def sid(self) -> str:
@@ -214,7 +218,7 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession):
 
     def _data(self) -> Data:
         """Returns the data to store, without the flags that Flask-Login sets on read-only pages."""
-        data = dict(self)
+        data = lazy_copy(self)
         data.pop("_remember", None)
         for flag in ("_fresh", "_permanent"):
             if not data.get(flag):

@@ -83,8 +83,10 @@ def _asgi(client: Any, app: Any, user: str | int, data: Mapping[str, Any]) -> No
     scope = {"type": "http", "scheme": client.base_url.scheme, "method": "GET", "path": "/",
              "query_string": b"", "client": ("127.0.0.1", 0),
              "headers": [(name.lower(), value) for name, value in client.headers.raw]}
-    session._run(session._open(client.cookies.get(middleware._cookie._name),
-                               middleware._meta(scope), can_set_cookie=True))
+    presented = client.cookies.get(middleware._cookie._name)
+    session._begin(presented, middleware._meta(scope), can_set_cookie=True)
+    if presented:
+        session._run(session._read(presented))
     session.login(user)
     session.data.update(data)
     cookie = session.commit()
