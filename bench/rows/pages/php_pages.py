@@ -31,7 +31,7 @@ def site(script: str, *, framework: str = "", handler: str = "") -> Program:
     command = ["env", f"CACHE={CACHE}", f"HANDLER=Cloakroom\\{handler}", "php", "-q",
                *(f"-d{each}" for each in SETTINGS), "-S", "127.0.0.1:{port}", str(SITES / script)]
     return Program(command, ["php", "-r", PHP + framework], "experimental",
-                   pages=20 if framework else 100)
+                   pages=14 if framework else 100)
 
 
 ROWS: list[Row] = [

@@ -57,6 +57,12 @@ final class Users extends AbstractAuthenticator implements UserProviderInterface
         return new InMemoryUser($identifier, null, ['ROLE_USER']);
     }
 
+    /** Symfony 5.4 requires this. */
+    public function loadUserByUsername(string $username): UserInterface
+    {
+        return $this->loadUserByIdentifier($username);
+    }
+
     public function refreshUser(UserInterface $user): UserInterface
     {
         return $this->loadUserByIdentifier($user->getUserIdentifier());
