@@ -5,6 +5,7 @@ const { createHash, createHmac, randomBytes } = require('node:crypto');
 const PREFIX = 'cr_';
 const LOGIN_MARKER_PREFIX = '~login:';
 const ID_BYTES = 24;
+const IDS_PER_DRAW = 64;
 const SLOT_MASK = 16383;
 const LETTERS = Buffer.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_');
 
@@ -16,6 +17,11 @@ const CRC_TABLE = Uint16Array.from({ length: 256 }, (_, byte) => {
 
 /** @param {number} crc @param {number} byte */
 const step = (crc, byte) => ((crc << 8) & 0xffff) ^ CRC_TABLE[(crc >> 8) ^ byte];
+
+// The CRC is linear, so the last letter of an id need not be searched for: it is the one whose own
+// CRC makes up the difference to the slot.
+const LETTER_BY_CRC = new Uint8Array(SLOT_MASK + 1);
+for (const letter of LETTERS) LETTER_BY_CRC[step(0, letter) & SLOT_MASK] ||= letter;
 
 /** @param {string} text */
 const crc16 = (text) => Buffer.from(text).reduce(step, 0);
@@ -36,19 +42,25 @@ function placedId(draw, home) {
     const crc = crc16(id);
     for (const a of LETTERS) {
       for (const b of LETTERS) {
-        const before = step(step(crc, a), b);
-        for (let c = 0; c < LETTERS.length; c++) {
-          if ((step(before, LETTERS[c]) & SLOT_MASK) === slot) {
-            return id + String.fromCharCode(a, b, LETTERS[c]);
-          }
-        }
+        const c = LETTER_BY_CRC[(step(step(step(crc, a), b), 0) ^ slot) & SLOT_MASK];
+        if (c) return id + String.fromCharCode(a, b, c);
       }
     }
   }
 }
 
+/** Random bytes that no id has used yet. One call for many ids is far cheaper than one for each. */
+let unused = Buffer.alloc(0);
+
+function drawRandom() {
+  if (unused.length < ID_BYTES) unused = randomBytes(ID_BYTES * IDS_PER_DRAW);
+  const bytes = unused;
+  unused = bytes.subarray(ID_BYTES);
+  return bytes;
+}
+
 /** Generates an id of 192 random bits. @param {string} [home] */
-const newId = (home) => placedId(() => randomBytes(ID_BYTES), home);
+const newId = (home) => placedId(drawRandom, home);
 
 /**
  * Derives an id that only holders of the secret can compute or tell from a random one.

@@ -4,6 +4,7 @@ const { tokenOf } = require('../ids');
 const { record, sender, text, unless } = require('../link');
 const { isLostReply, withRetries } = require('../retry');
 const { AuthAge } = require('./auth-age');
+const { beginsWith } = require('./fields');
 
 /** @import { Recognize } from '../connection' */
 /** @import { Arg } from '../link' */
@@ -70,6 +71,7 @@ class Commands {
    */
   onId(name, id, args = [], options = undefined) {
     return this.call(name, id, [this.namespace, id, ...args], (reply) => {
+      if (typeof reply === 'string') return name === 'LOAD' && beginsWith(reply, id);
       if (!Array.isArray(reply)) return undefined;
       return reply[0] === id && (reply.length === 2) === (name === 'SAVE');
     }, options);

@@ -3,7 +3,8 @@
 'use strict';
 const { createHash } = require('node:crypto');
 const { monotonicNow, realNow } = require('../clock');
-const { CloakroomError, counted, record } = require('../link');
+const { CloakroomError, record } = require('../link');
+const { assignJson, parse, unparsedJson } = require('./lazy');
 const { ACTING_AS, LABEL } = require('./meta');
 const { State, liveState } = require('./state');
 
@@ -50,43 +51,68 @@ const tagOf = (id) => JSON.stringify(id.slice(3, 7));
 /** @param {string} id */
 const digestOf = (id) => createHash('sha256').update(id).digest('hex').slice(0, 12);
 
-/** Returns a field's value, or undefined if it is not JSON. @param {string} json */
-function parse(json) {
-  try {
-    return JSON.parse(json);
-  } catch {
-    return undefined;
-  }
-}
+/** Whether a valid JSON text is this string, without escapes. @param {string} json
+ * @param {unknown} value */
+const isQuoted = (json, value) => typeof value === 'string' && json.length === value.length + 2
+  && json[0] === '"' && json.endsWith('"') && json.slice(1, -1) === value && !value.includes('\\');
 
 /**
- * @param {Data} data
- * @param {Fields} [stored] An unchanged value keeps its text from these fields, because another
- *   language may have written it with other spacing, or with more digits than a number holds.
- * @returns {Fields}
+ * Returns the text to store for a key, or undefined if the key is not stored.
+ * @param {Data} data @param {string} name
+ * @param {string} [old] An unchanged value keeps this stored text, because another language may
+ *   have written it with other spacing, or with more digits than a number holds.
  */
+function encodeKey(data, name, old) {
+  let json = unparsedJson(data, name);
+  if (json === undefined) {
+    const value = data[name];
+    if (old !== undefined && isQuoted(old, value)) return old;
+    json = JSON.stringify(value);
+  }
+  if (json === undefined || (PRIVATE.has(name) && name !== LIFETIME)) return undefined;
+  return old === json || (old !== undefined && JSON.stringify(parse(old)) === json) ? old : json;
+}
+
+/** @param {Data} data @param {Fields} [stored] @returns {Fields} */
 function encode(data, stored) {
   const fields = new Map();
   for (const name of Object.keys(data)) {
-    const json = JSON.stringify(data[name]);
-    if (json === undefined || (PRIVATE.has(name) && name !== LIFETIME)) continue;
-    const old = stored?.get(name) ?? json;
-    fields.set(name, old === json || JSON.stringify(parse(old)) === json ? old : json);
+    const json = encodeKey(data, name, stored?.get(name));
+    if (json !== undefined) fields.set(name, json);
   }
   return fields;
 }
 
 /**
- * Removes unreadable fields from `fields`, so that a later write leaves them on the server.
- * @param {Fields} fields
+ * Returns the keys in which data differ from the stored fields.
+ * @param {Data} data @param {Fields} stored @param {string} [ignored] a key to leave out
  */
-function decode(fields) {
+function changedKeys(data, stored, ignored = undefined) {
+  const changed = [];
+  let found = 0;
+  for (const name of Object.keys(data)) {
+    const old = stored.get(name);
+    if (old !== undefined) found++;
+    if (name !== ignored && encodeKey(data, name, old) !== old) changed.push(name);
+  }
+  if (found === stored.size) return changed;
+  for (const name of stored.keys()) {
+    const isKept = name === ignored || Object.prototype.propertyIsEnumerable.call(data, name);
+    if (!isKept) changed.push(name);
+  }
+  return changed;
+}
+
+/**
+ * Removes unreadable fields from `fields`, so that a later write leaves them on the server.
+ * @param {Fields} fields @param {Iterable<string>} [names] the keys to decode
+ */
+function decode(fields, names = fields.keys()) {
   /** @type {Data} */
   const data = {};
-  for (const [name, json] of fields) {
-    const value = parse(json);
-    if (value === undefined) fields.delete(name);
-    else data[name] = value;
+  for (const name of names) {
+    const json = fields.get(name);
+    if (json !== undefined && !assignJson(data, name, json)) fields.delete(name);
   }
   return data;
 }
@@ -94,10 +120,25 @@ function decode(fields) {
 /** @param {unknown} reply a map of field names and values @returns {Fields} */
 const fieldsOf = (reply) => new Map(Object.entries(record(reply)));
 
+/** Whether the first item of a JOINED reply is this one. @param {string} reply
+ * @param {string} item */
+const beginsWith = (reply, item) => reply.startsWith(item + reply[0], 1);
+
+/**
+ * Splits a JOINED reply, which clients parse fastest. They decode it as UTF-8, which only an ASCII
+ * separator survives. With another the result is undefined, and the caller reads without JOINED.
+ * @param {string | string[]} reply
+ */
+function splitJoined(reply) {
+  if (typeof reply !== 'string') return reply;
+  return reply[0] > '\x7f' ? undefined : reply.slice(1).split(reply[0]);
+}
+
 /** Checks a `GET ... JOINED` reply against the session id. Returns undefined if inconclusive.
  * @param {unknown} reply @param {string} id */
 function hasTag(reply, id) {
   if (typeof reply !== 'string') return undefined;
+  if (beginsWith(reply, id)) return false; // This is the reply to a drop-in store's LOAD.
   const name = reply[0] + NEWEST + reply[0];
   const at = reply.lastIndexOf(name);
   if (at < 0) return undefined;
@@ -145,10 +186,9 @@ const unextendedMsOf = (ttl, quiet) => (Number(quiet) === 0 ? Number(ttl) : unde
 
 /**
  * Parses a reply to `GET ... JOINED`.
- * @param {string | string[]} reply @param {boolean} [hasTtl] @returns {Found}
+ * @param {string[]} items @param {boolean} [hasTtl] @returns {Found}
  */
-function parseJoined(reply, hasTtl) {
-  const items = typeof reply === 'string' ? reply.slice(1).split(reply[0]) : reply;
+function parseJoined(items, hasTtl) {
   const [user, version, handle] = items;
   const metaAt = hasTtl ? 6 : 4;
   const fieldsAt = metaAt + 2 * Number(items[metaAt - 1]);
@@ -264,16 +304,21 @@ function nextUndo({ undo, fields: from }, names, tag, until) {
  * @param {(string | undefined)[][]} changes pairs of field name and value
  */
 function changeOptions(changes) {
-  const deleted = changes.filter(([, json]) => json === undefined).map(([name]) => String(name));
-  const written = /** @type {string[][]} */ (changes.filter(([, json]) => json !== undefined));
+  const deleted = [];
+  const written = [];
+  for (const [name, json] of changes) {
+    if (json === undefined) deleted.push(String(name));
+    else written.push(String(name), json);
+  }
   return [
-    ...(deleted.length ? counted('DEL', deleted) : []),
-    ...(written.length ? counted('FIELDS', written) : []),
+    ...(deleted.length ? ['DEL', deleted.length, ...deleted] : []),
+    ...(written.length ? ['FIELDS', written.length / 2, ...written] : []),
   ];
 }
 
 module.exports = {
-  LIFETIME, MARKS, NEWEST, PRIVATE, PYTHON_LIFETIME, UNDO, WHOLE, changeOptions, changedNames,
-  decode, encode, fieldsOf, hasTag, hiddenFields, isShutOut, isSuperseded, liveUndo, nextUndo,
-  parseFull, parseJoined, tagOf, undoWith, viewOf, withChanges,
+  LIFETIME, MARKS, NEWEST, PRIVATE, PYTHON_LIFETIME, UNDO, WHOLE, beginsWith, changeOptions,
+  changedKeys, changedNames, decode, encode, fieldsOf, hasTag, hiddenFields, isShutOut,
+  isSuperseded, liveUndo, nextUndo, parseFull, parseJoined, splitJoined, tagOf, undoWith, viewOf,
+  withChanges,
 };

@@ -10,7 +10,7 @@ const { saveChanges } = require('./changes');
 const { ConcurrentChanges } = require('./concurrent-changes');
 const { increment } = require('./counter');
 const { create } = require('./create');
-const { changedNames, decode, encode, withChanges } = require('./fields');
+const { changedKeys, decode, encode, withChanges } = require('./fields');
 const { shownUserOf } = require('./impersonator');
 const { logIn, logInDevice } = require('./login');
 const { checkLoginMarker } = require('./login-marker');
@@ -277,14 +277,15 @@ class Session {
     this.concurrent.forget(changes.keys());
   }
 
-  /** The keys in which `data` differs from what is stored. @param {Data} data */
-  changedKeys(data) {
-    return changedNames(this.stored.fields, encode(data, this.stored.fields));
+  /** The keys in which `data` differs from what is stored. @param {Data} data
+   * @param {string} [ignored] */
+  changedKeys(data, ignored) {
+    return changedKeys(data, this.stored.fields, ignored);
   }
 
-  /** Returns a copy of the stored session data. */
-  storedData() {
-    return decode(this.stored.fields);
+  /** Returns a copy of the stored session data. @param {string[]} [keys] only these */
+  storedData(keys) {
+    return decode(this.stored.fields, keys);
   }
 
   /** Hides a key from this request, but keeps it on the server. @param {string} key */

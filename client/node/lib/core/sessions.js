@@ -4,7 +4,7 @@ const { monotonicNow } = require('../clock');
 const { idsOf, tokenOf } = require('../ids');
 const { CloakroomError, DISK_FULL, hasCode, option, pages, record, unless } = require('../link');
 const { Commands } = require('./commands');
-const { hasTag, parseFull, parseJoined, viewOf } = require('./fields');
+const { hasTag, parseFull, parseJoined, splitJoined, viewOf } = require('./fields');
 const { ACTING_AS } = require('./meta');
 const { Reason } = require('./reasons');
 const { asOwnRevocation, currentScope, trackRequests } = require('./scope');
@@ -210,8 +210,7 @@ class Sessions extends Commands {
   }
 
   /**
-   * Reads a session. Fails with REPLACED if a login or renewal has invalidated the id. The reply is
-   * a single string, which clients parse fastest.
+   * Reads a session. Fails with REPLACED if a login or renewal has invalidated the id.
    * @param {string} id @param {Purpose} purpose @param {Arg[]} check
    * @returns {Promise<Stored | undefined>}
    */
@@ -222,9 +221,9 @@ class Sessions extends Commands {
     const args = [token, 'JOINED', ...READ_OPTIONS[purpose], ...more, 'NS', this.namespace];
     const reply = await this.call('GET', token, args, (found) => hasTag(found, id));
     if (reply === null) return undefined;
-    // The client decodes replies as UTF-8, which only an ASCII separator survives.
-    if (typeof reply === 'string' && reply[0] > '\x7f') return this.#readFull(id, purpose, more);
-    return viewOf(parseJoined(reply, hasTtl), id, purpose === 'reload', this.lifetimeIn);
+    const items = splitJoined(reply);
+    if (!items) return this.#readFull(id, purpose, more);
+    return viewOf(parseJoined(items, hasTtl), id, purpose === 'reload', this.lifetimeIn);
   }
 
   /** Like `read`, but a replaced id has no session. @param {string} id @param {Purpose} purpose */

@@ -1,6 +1,7 @@
 // Keeps a session on the server for as long as its cookie lasts.
 'use strict';
 const { option } = require('../link');
+const { LIFETIME } = require('./fields');
 const { sendMerging } = require('./write');
 
 /** @import { Data } from './fields' */
@@ -8,13 +9,15 @@ const { sendMerging } = require('./write');
 /** @import { Sessions } from './sessions' */
 
 const SECONDS_MAX = 315360000;
+// The keys in which Express and the adapters keep the cookie's lifetime.
+const LIFETIME_KEYS = ['cookie', LIFETIME];
 
 /** The cookie's lifetime, or 0 if it has none. @param {Sessions} sessions @param {Data} data */
 const secondsOf = (sessions, data) => Math.min(sessions.lifetime?.(data) ?? 0, SECONDS_MAX);
 
 /** By how much the request has lengthened its cookie. May be negative. @param {Session} session */
-const gainedSeconds = (session) => (
-  secondsOf(session.sessions, session.data) - secondsOf(session.sessions, session.storedData()));
+const gainedSeconds = (session) => secondsOf(session.sessions, session.data)
+  - secondsOf(session.sessions, session.storedData(LIFETIME_KEYS));
 
 /** @param {Sessions} sessions @param {Data} data */
 const idleOption = (sessions, data) => option('IDLE', secondsOf(sessions, data) || undefined);

@@ -2,7 +2,9 @@
 // per-request state.
 'use strict';
 const { monotonicNow } = require('../clock');
-const { NEWEST, UNDO, WHOLE, changeOptions, changedNames, encode } = require('../core/fields');
+const {
+  NEWEST, PRIVATE, UNDO, WHOLE, changeOptions, changedNames, decode, encode, splitJoined,
+} = require('../core/fields');
 const { Impersonator } = require('../core/impersonator');
 const { LABEL, labelFinder } = require('../core/meta');
 const { Sessions } = require('../core/sessions');
@@ -50,8 +52,18 @@ const METADATA = '__fastifySessionMetadata';
 const generationOf = (session) => session?.[METADATA]?.generation;
 
 /** @param {Fields} fields @returns {string} */
-const textOf = (fields) => (fields.has(WHOLE) ? JSON.parse(String(fields.get(WHOLE)))
-  : `{${[...fields].map(([name, json]) => `${JSON.stringify(name)}:${json}`).join()}}`);
+function textOf(fields) {
+  if (fields.has(WHOLE)) return JSON.parse(String(fields.get(WHOLE)));
+  let text = '';
+  for (const [name, json] of fields) text += `${text && ','}${JSON.stringify(name)}:${json}`;
+  return `{${text}}`;
+}
+
+/** Whether the JSON of a session is that of its keys, each of which can be a field.
+ * @param {any} session */
+const isSplittable = (session) => Object.prototype.toString.call(session) === '[object Object]'
+  && !session.toJSON
+  && Object.keys(session).every((name) => !PRIVATE.has(name) && name.isWellFormed());
 
 /** @param {string} text */
 function fieldsOf(text) {
@@ -129,6 +141,7 @@ class Records {
   encode(session, id) {
     const revealsId = this.hasUser && id && generationOf(session) === id;
     const stored = revealsId ? { ...session, [METADATA]: {} } : session;
+    if (this.#serializer === JSON && isSplittable(stored)) return encode(stored);
     return fieldsOf(this.#serializer.stringify(stored));
   }
 
@@ -198,7 +211,9 @@ class Records {
 
   /** Returns the session's user, or an empty string if it is anonymous. @param {Fields} fields */
   async userOf(fields) {
-    return this.hasUser && fields.size ? this.userIn(await this.decode(fields)) : '';
+    if (!this.hasUser || !fields.size) return '';
+    const isPlain = this.#serializer === JSON && !fields.has(WHOLE);
+    return this.userIn(isPlain ? decode(fields) : await this.decode(fields));
   }
 
   /** Returns the same for a decoded session. @param {any} session */
@@ -319,7 +334,10 @@ class Records {
   async find(id, servesWrite = true) {
     const options = this.hasUser ? ['WITHVERSION', 'WITHTTL'] : ['WITHTTL'];
     const read = emptyRead(id);
-    const reply = await this.sessions.onId('LOAD', keyOf(id), options, { servesWrite });
+    const load = (/** @type {Arg[]} */ ...form) => (
+      this.sessions.onId('LOAD', keyOf(id), [...form, ...options], { servesWrite }));
+    const joined = await load('JOINED');
+    const reply = joined === null ? null : splitJoined(joined) ?? await load();
     if (reply === null) return read;
     const [, idle, quietMs, handle, user] = reply;
     let at = 5;

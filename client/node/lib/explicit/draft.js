@@ -2,6 +2,7 @@
 // overlap.
 'use strict';
 const { droppedLogin } = require('../core/auth-age');
+const { copyData } = require('../core/lazy');
 const { shortened } = require('../core/meta');
 const { warnOfChange } = require('../core/passive');
 const { replacementReason } = require('../core/reasons');
@@ -110,7 +111,7 @@ class Draft {
   }
 
   get #changedKeys() {
-    return this.#core.changedKeys(this.#view.data).filter((key) => key !== LIFETIME);
+    return this.#core.changedKeys(this.#view.data, LIFETIME);
   }
 
   /** Call it before a change that is no login or logout. @param {string[]} [keys] */
@@ -140,7 +141,7 @@ class Draft {
   show(data) {
     const shown = this.#view.data;
     for (const key of Object.keys(shown)) delete shown[key];
-    for (const key of Object.keys(data)) if (key !== LIFETIME) shown[key] = data[key];
+    copyData(shown, data, (key) => key === LIFETIME);
   }
 
   /** Drops all unsaved changes. */
@@ -166,7 +167,8 @@ class Draft {
   stage(extraMeta) {
     const core = this.#core;
     const { meta, maxAge } = this.#settings;
-    core.data = { ...this.#view.data, [LIFETIME]: core.id ? this.#lifetime : startingNow(maxAge) };
+    const lifetime = core.id ? this.#lifetime : startingNow(maxAge);
+    core.data = Object.assign(copyData({}, this.#view.data), { [LIFETIME]: lifetime });
     core.meta = () => ({ ...meta(), ...extraMeta });
     core.isPassive = false;
     return core;

@@ -1,8 +1,9 @@
 // Tracks the login or logout that an application has asked for by changing `user` or the data, or
 // by calling `regenerate`. The next write stores it.
 'use strict';
+const { decode } = require('../core/fields');
 
-/** @import { Data } from '../core/fields' */
+/** @import { Data, Fields } from '../core/fields' */
 /** @import { Session } from '../core/session' */
 /** @import { UserOf } from '../core/users' */
 
@@ -20,8 +21,9 @@ const Regeneration = Object.freeze({
 class PendingUser {
   #core;
   #userOf;
-  /** Whether the stored data identify the user, so that changing the data can log the user out. */
-  #isNamedByData;
+  /** The stored login, until `#isNamedByData` has looked at it. @type {Fields | undefined} */
+  #unchecked;
+  #wasNamedByData;
   /** The value assigned to `user`. @type {string | undefined} */
   assigned;
   /** @type {typeof Regeneration[keyof Regeneration]} */
@@ -33,7 +35,14 @@ class PendingUser {
   constructor(core, userOf) {
     this.#core = core;
     this.#userOf = userOf;
-    this.#isNamedByData = Boolean(core.user && userOf?.(core.data));
+    this.#wasNamedByData = Boolean(core.user && userOf?.(core.data));
+  }
+
+  /** Whether the stored data identify the user, so that changing the data can log the user out. */
+  get #isNamedByData() {
+    if (this.#unchecked) this.#wasNamedByData = Boolean(this.#userOf?.(decode(this.#unchecked)));
+    this.#unchecked = undefined;
+    return this.#wasNamedByData;
   }
 
   get isLeaving() {
@@ -68,7 +77,9 @@ class PendingUser {
 
   /** Call it after each write. */
   markStored() {
-    this.#isNamedByData = Boolean(this.#core.user && this.#userOf?.(this.#core.storedData()));
+    const { stored, user } = this.#core;
+    this.#wasNamedByData = false;
+    this.#unchecked = user && this.#userOf ? stored.fields : undefined;
   }
 
   /** Returns the user to log in, '' for a logout, or undefined for neither. @param {Data} data */

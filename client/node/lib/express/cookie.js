@@ -4,6 +4,7 @@
 const { TOKEN_HEADER } = require('../bearer');
 const { guestNameOf } = require('../device');
 const { headersOf, isCacheHeader, isShared, makePrivate } = require('../headers');
+const { endWithoutSaving, hideExpiryIfUnmodified } = require('./hashing');
 
 /** @import { RequestState } from './request-state' */
 
@@ -43,10 +44,14 @@ function sendHeaders(state, args, writeHead) {
   const { assigned, next } = ids;
   if (state.isPassive()) ids.assigned = { id: undefined };
   else if (id === core.id) chooseCookie(state);
+  const shownId = ids.assigned ? ids.assigned.id : ids.cookieOverride ?? id;
+  const isUnhashed = state.loadedFields && shownId === ids.original;
+  const showExpiry = isUnhashed ? hideExpiryIfUnmodified(state) : undefined;
   try {
     if (mayAdjust) return adjustCookie(state, writeHead);
     return writeHead();
   } finally {
+    showExpiry?.();
     ids.cookieOverride = undefined;
     ids.assigned = assigned;
     ids.next = isSaved && core.id ? undefined : next;
@@ -139,7 +144,7 @@ function sendEnd(state, { hasSaved }, end) {
   // Pin the session id, so that changes made after `res.end` cannot replace it.
   if (req.session && !ids.provisional) ids.assigned ??= { id: core.id || state.id };
   try {
-    return end();
+    return req.session && site.ending.isSaved ? endWithoutSaving(state, end) : end();
   } finally {
     site.ending = undefined;
   }

@@ -1,6 +1,7 @@
 // Interprets express-session's data, mainly the cookie's lifetime, and describes its requests.
 'use strict';
-const { changedNames, decode, encode } = require('../core/fields');
+const { changedKeys, decode } = require('../core/fields');
+const { assignJson, copyData, unparsedJson } = require('../core/lazy');
 const { runningScope } = require('../core/scope');
 
 /** @import { Data } from '../core/fields' */
@@ -23,19 +24,34 @@ const isExpired = (data) => Number(secondsOf(data)) <= 0;
 const isEmpty = (data) => Object.keys(data).every((key) => key === 'cookie');
 
 /** The cookie is stored without `expires`, which changes with each request.
- * @param {Data} data @returns {Data} */
-function storable(data) {
+ * @param {Data} data */
+function storableCookie(data) {
   const seconds = secondsOf(data);
   const originalMaxAge = seconds === undefined ? null : seconds * 1000;
-  const cookie = { ...(data.cookie?.data ?? data.cookie), originalMaxAge, expires: undefined };
-  return { ...data, cookie };
+  return { ...(data.cookie?.data ?? data.cookie), originalMaxAge, expires: undefined };
 }
+
+/** @param {Data} data @returns {Data} */
+const storable = (data) => Object.assign(copyData({}, data), { cookie: storableCookie(data) });
 
 /**
  * Returns a deep copy of the session data, as the next request will see them.
  * @param {Data} data @returns {Data}
  */
-const snapshot = (data) => JSON.parse(JSON.stringify(storable(data)));
+function snapshot(data) {
+  const copy = storable(data);
+  for (const key of Object.keys(copy)) {
+    if (unparsedJson(copy, key) || typeof copy[key] === 'string') continue;
+    const json = JSON.stringify(copy[key]);
+    if (json === undefined) delete copy[key];
+    else assignJson(copy, key, json);
+  }
+  return copy;
+}
+
+/** @param {import('../core/fields').Fields} fields @param {Data} session */
+const hasOtherLifetime = (fields, session) => (
+  secondsOf(session) !== secondsOf(decode(fields, ['cookie'])));
 
 /**
  * Whether a session differs from what is stored. Under the id that the browser already has, a
@@ -45,8 +61,9 @@ const snapshot = (data) => JSON.parse(JSON.stringify(storable(data)));
  */
 function hasChanges(core, session, originalId) {
   try {
-    return core.changedKeys(storable(session)).some((key) => key !== 'cookie'
-      || core.id !== originalId || secondsOf(session) !== secondsOf(core.storedData()));
+    if (core.id !== originalId) return core.changedKeys(storable(session)).length > 0;
+    return core.changedKeys(session, 'cookie').length > 0
+      || hasOtherLifetime(core.stored.fields, session);
   } catch {
     return true; // Ignore the error here, because saving the session will report it.
   }
@@ -58,9 +75,8 @@ function hasChanges(core, session, originalId) {
  */
 function keysChangedSince(fields, session) {
   try {
-    const hasNewLifetime = fields.size > 0 && secondsOf(session) !== secondsOf(decode(fields));
-    return changedNames(fields, encode(storable(session), fields))
-      .filter((key) => key !== 'cookie' || hasNewLifetime);
+    const keys = changedKeys(session, fields, 'cookie');
+    return fields.size > 0 && hasOtherLifetime(fields, session) ? ['cookie', ...keys] : keys;
   } catch {
     return []; // Saving the session will report the error.
   }

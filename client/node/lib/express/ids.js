@@ -51,6 +51,11 @@ class Ids {
     this.#first = this.provisional;
   }
 
+  /** Sets the id for express-session's first read. @param {string} id */
+  showFirst(id) {
+    this.#first = id;
+  }
+
   /** Returns the id for express-session's first read, and undefined from then on. */
   takeFirst() {
     const first = this.#first;

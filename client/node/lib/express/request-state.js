@@ -2,6 +2,7 @@
 // writes, and queues them. save.js decides what each write means.
 'use strict';
 const { promisify } = require('node:util');
+const { answer } = require('../answer');
 const { extendIfDue, extendIfSlow } = require('../core/extension');
 const { NOBODY, shownUserOf } = require('../core/impersonator');
 const { warnOfChange } = require('../core/passive');
@@ -47,6 +48,11 @@ class RequestState {
    * @type {import('../core/fields').Fields | undefined}
    */
   #readFields;
+  /**
+   * What the page has loaded, if express-session does not hash its session: see hashing.js.
+   * @type {import('../core/fields').Fields | undefined}
+   */
+  loadedFields;
 
   /** @param {Site} site @param {any} req @param {Session} core */
   constructor(site, req, core) {
@@ -68,16 +74,7 @@ class RequestState {
 
   /** Switches the request to a newly loaded session. @param {Session} core @param {Data} data */
   load(core, data) {
-    const { cookieIds, cookieSession, hasLoginMarker } = this.core;
-    Object.assign(core, { cookieIds, cookieSession, hasLoginMarker });
-    const { graceUntil, hasSocketAccess, outdatedId, refusedId } = this.core;
-    Object.assign(core, { graceUntil, hasSocketAccess, outdatedId });
-    const { hasEndedEarlierIds, hasEndedOthers } = this.core;
-    Object.assign(core, { hasEndedEarlierIds, hasEndedOthers });
-    core.join(this.scope);
-    if (core.id === this.core.id) core.refusedId = refusedId;
-    else this.ids.forget();
-    this.core = core;
+    if (core !== this.core) this.#carryOver(core);
     this.#rememberLogin(data);
     this.#readFields = core.stored.fields;
     this.#dataSource = DataSource.STORED;
@@ -88,6 +85,20 @@ class RequestState {
     rememberExpiry(req);
     if (res) extendIfSlow(core, res, () => seemsPassive(req));
     return session;
+  }
+
+  /** Continues with a session that was read again. @param {Session} core */
+  #carryOver(core) {
+    const { cookieIds, cookieSession, hasLoginMarker } = this.core;
+    Object.assign(core, { cookieIds, cookieSession, hasLoginMarker });
+    const { graceUntil, hasSocketAccess, outdatedId, refusedId } = this.core;
+    Object.assign(core, { graceUntil, hasSocketAccess, outdatedId });
+    const { hasEndedEarlierIds, hasEndedOthers } = this.core;
+    Object.assign(core, { hasEndedEarlierIds, hasEndedOthers });
+    core.join(this.scope);
+    if (core.id === this.core.id) core.refusedId = refusedId;
+    else this.ids.forget();
+    this.core = core;
   }
 
   /** @param {Data} data what the session stores */
@@ -108,9 +119,13 @@ class RequestState {
     return (!core.id || core.id === ids.original) && !this.#isUnsaved();
   }
 
-  /** Extends the session at the end of an ordinary request. Returns a promise only if it does. */
-  extend() {
-    return hasStayedPassive(this.req) ? undefined : extendIfDue(this.core);
+  /**
+   * Answers the `touch` or needless save with which express-session ends a response.
+   * @param {Callback} [callback]
+   */
+  extendAtEnd(callback) {
+    const extending = hasStayedPassive(this.req) ? undefined : extendIfDue(this.core);
+    return extending ? answer(extending, callback) : callback?.();
   }
 
   /** Starts a new session for a request that has none. */

@@ -4,6 +4,7 @@
 const { Cookie, Session } = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
 const { nextTick } = require('../clock');
+const { copyData } = require('../core/lazy');
 const { recordHandshakeCookie } = require('./cookie');
 const { withExpiry } = require('./data');
 
@@ -67,8 +68,7 @@ class RequestSession extends Session {
 function attachSession(req, data, from) {
   // Bypass the constructor, which would make the id read-only.
   const session = Object.create(RequestSession.prototype, { req: { value: req } });
-  for (const key of Object.keys(data)) if (!(key in session)) session[key] = data[key];
-  req.session = setCore(session, from);
+  req.session = copyData(setCore(session, from), data, (key) => key in session);
   return session;
 }
 

@@ -17,8 +17,6 @@ function refuseHeaders() {
 }
 
 const SEALED = {
-  headersSent: true,
-  writableEnded: true,
   appendHeader: refuseHeaders,
   removeHeader: refuseHeaders,
   setHeader: refuseHeaders,
@@ -29,19 +27,24 @@ const SEALED = {
 };
 
 /**
- * Overrides properties of an object.
- * @param {any} object
- * @param {object} values
- * @returns {() => void} a function that restores the original properties
+ * Overrides methods of an object. They are assigned, because deleting slows V8's objects down.
+ * @param {any} object @param {Record<string, Function>} methods
+ * @returns {() => void} a function that restores the original methods
  */
-function override(object, values) {
-  const names = Object.keys(values);
-  const own = names.map((name) => Object.getOwnPropertyDescriptor(object, name));
-  Object.defineProperties(object, Object.getOwnPropertyDescriptors(values));
+function override(object, methods) {
+  const names = Object.keys(methods);
+  const originals = names.map((name) => object[name]);
+  Object.assign(object, methods);
   return () => names.forEach((name, at) => {
-    if (own[at]) Object.defineProperty(object, name, own[at]);
-    else delete object[name];
+    object[name] = originals[at];
   });
+}
+
+/** Makes a getter of Node's response return true. @param {any} res @param {string} name */
+function overrideFlag(res, name) {
+  const own = Object.getOwnPropertyDescriptor(res, name);
+  Object.defineProperty(res, name, { value: true, writable: true, configurable: true });
+  return () => (own ? Object.defineProperty(res, name, own) : delete res[name]);
 }
 
 /**
@@ -70,7 +73,8 @@ function seal(res) {
   const { statusCode, statusMessage } = res;
   // Only HTTP/2 responses have `res.stream`.
   const delaysHeaders = !res.headersSent && !res.stream && res.socket?.destroy;
-  const overrides = [override(res, SEALED)];
+  const overrides = [
+    overrideFlag(res, 'headersSent'), overrideFlag(res, 'writableEnded'), override(res, SEALED)];
   if (delaysHeaders) overrides.push(postponeClose(res));
   return () => {
     for (const undo of overrides) undo();

@@ -19,6 +19,7 @@ const { stopOnClose } = require('../sockets/watcher');
 const {
   RESERVED_KEYS, defaultMeta, isExpired, secondsOf, snapshot, withExpiry,
 } = require('./data');
+const { stopHashing } = require('./hashing');
 const { showingRequests } = require('./middleware');
 const { OldKeys } = require('./old-keys');
 const { isMarked, markPassive, seemsPassive } = require('./passive');
@@ -60,15 +61,6 @@ const { forSockets } = require('./sockets');
  */
 function forgetUnreadId(req, sid) {
   if (req && !req.session && req.sessionID === sid) req.sessionID = undefined;
-}
-
-/**
- * Answers the `touch` or needless `set` with which express-session ends a response.
- * @param {any} req @param {Callback} [callback]
- */
-function extendAtEnd(req, callback) {
-  const extending = stateOf(req).extend();
-  return extending ? answer(extending, callback) : callback?.();
 }
 
 /** Returns the purpose of a `get` with a callback, which express-session may have made.
@@ -186,8 +178,10 @@ class CloakroomStore extends expressSession.Store {
     data.cookie = new expressSession.Cookie(data.cookie);
     if (typeof expires === 'string') data.cookie.expires = new Date(expires);
     data.cookie.originalMaxAge = originalMaxAge;
+    const isCookiesSession = !known && req.sessionStore === this && req.sessionID === core.id;
     const state = known ?? new RequestState(this.#site, req, core);
     const session = state.load(core, data);
+    if (isCookiesSession && state.res && !state.isSocket) stopHashing(state, data);
     if (core.hasSocketAccess) this.#socketSessions.add(req, core);
     return session;
   }
@@ -244,7 +238,7 @@ class CloakroomStore extends expressSession.Store {
   set(sid, session, callback) {
     const { ending } = this.#site;
     if (ending?.isSaved && ending.req.session === session) {
-      return extendAtEnd(ending.req, callback);
+      return stateOf(ending.req).extendAtEnd(callback);
     }
     const state = this.#findState(session.req);
     if (state && session === session.req.session) {
@@ -276,7 +270,7 @@ class CloakroomStore extends expressSession.Store {
   /** @param {string} sid @param {any} session @param {Callback} [callback] */
   touch(sid, session, callback) {
     const { ending } = this.#site;
-    if (ending?.req.sessionID === sid) return extendAtEnd(ending.req, callback);
+    if (ending?.req.sessionID === sid) return stateOf(ending.req).extendAtEnd(callback);
     const data = { cookie: session?.cookie };
     if (isExpired(data)) return this.destroy(sid, callback);
     return answer(this.#touchById(sid, data).catch(unless('NOSESSION')), callback);

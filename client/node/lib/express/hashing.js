@@ -1,0 +1,78 @@
+// express-session finds changes by hashing the whole session, up to five times in a request. That
+// would parse every value, although the store knows which keys have changed. So for a page that has
+// found its cookie's session, this module keeps express-session from hashing. It decides like this:
+//
+//   isModified = originalId !== session.id || originalHash !== hash(session)
+//   at `end`:        calls `session.save` if isModified, and otherwise the store's `touch`
+//   at `writeHead`:  sets the cookie if rolling || (session.cookie.expires != null && isModified)
+//
+// The store makes the first comparison true, which skips the second, and corrects both results.
+'use strict';
+const { changedNames } = require('../core/fields');
+const { keysChangedSince } = require('./data');
+
+/** @import { Callback } from '../answer' */
+/** @import { Data } from '../core/fields' */
+/** @import { RequestState } from './request-state' */
+
+const NOTHING_TO_HASH = { value: () => '' };
+
+/**
+ * Call it when express-session has loaded a page's session.
+ * @param {RequestState} state @param {Data} data what `get` has returned, which it hashes next
+ */
+function stopHashing(state, data) {
+  if (Object.hasOwn(data, 'toJSON')) return;
+  Object.defineProperty(data, 'toJSON', NOTHING_TO_HASH);
+  state.ids.showFirst(Object(state.core.id)); // A String object, which equals no string.
+  state.loadedFields = state.core.stored.fields;
+}
+
+/**
+ * Runs express-session's `end` without its `save`, which hashes the session.
+ * @param {RequestState} state has saved all changes @param {() => unknown} end
+ */
+function endWithoutSaving(state, end) {
+  const { session } = state.req;
+  const { save } = session;
+  Reflect.set(session, 'save', (/** @type {Callback} */ callback) => state.extendAtEnd(callback));
+  try {
+    return end();
+  } finally {
+    Reflect.set(session, 'save', save);
+  }
+}
+
+/** @param {string} key */
+const isData = (key) => key !== 'cookie';
+
+/** Whether the data differ from those that were loaded. @param {RequestState} state */
+function isModified({ core, loadedFields = new Map(), req, site }) {
+  if (!site.ending?.isSaved) return keysChangedSince(loadedFields, req.session).some(isData);
+  const { fields } = core.stored;
+  return fields !== loadedFields && changedNames(loadedFields, fields).some(isData);
+}
+
+/**
+ * Call it right before express-session decides about the cookie of the loaded id. For an unmodified
+ * session, its first look at `session.cookie` finds no `expires`. Under `rolling`, it is for
+ * `secure` instead.
+ * @param {RequestState} state @returns {(() => void) | undefined} undoes that
+ */
+function hideExpiryIfUnmodified(state) {
+  const { session } = state.req;
+  const { cookie } = session;
+  if (!cookie?.expires || isModified(state)) return undefined;
+  const restore = () => {
+    Reflect.defineProperty(session, 'cookie', { value: cookie, writable: true });
+  };
+  Reflect.defineProperty(session, 'cookie', {
+    get() {
+      restore();
+      return { secure: cookie.secure };
+    },
+  });
+  return restore;
+}
+
+module.exports = { endWithoutSaving, hideExpiryIfUnmodified, stopHashing };
