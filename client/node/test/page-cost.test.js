@@ -131,6 +131,16 @@ test('a logger in front of express-session sees the real session', async (t) => 
   }
 });
 
+test('a store with another `touch` gets the calls that it would get with hashing', async (t) => {
+  for (const resave of [false, true]) {
+    const { after, store } = await site(t, { user, middleware: { resave } });
+    const ana = await after(fill);
+    const touch = t.mock.method(store, 'touch');
+    await ana.run(() => {});
+    assert.equal(touch.mock.callCount(), resave ? 0 : 1);
+  }
+});
+
 test('the drop-in store reads a session whose names use every ASCII character', async (t) => {
   const { after } = await site(t, { Store: DropInStore, user });
   const name = String.fromCharCode(...Array(128).keys());

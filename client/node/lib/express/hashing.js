@@ -29,13 +29,20 @@ function stopHashing(state, data) {
 }
 
 /**
- * Runs express-session's `end` without its `save`, which hashes the session.
+ * Runs express-session's `end` without its `save`, which hashes the session. The store gets the
+ * usual call, because an application may have replaced its `touch`.
  * @param {RequestState} state has saved all changes @param {() => unknown} end
  */
 function endWithoutSaving(state, end) {
-  const { session } = state.req;
+  const { ids, loadedFields, req } = state;
+  const { session, sessionStore: store } = req;
   const { save } = session;
-  Reflect.set(session, 'save', (/** @type {Callback} */ callback) => state.extendAtEnd(callback));
+  Reflect.set(session, 'save', (/** @type {Callback} */ callback) => {
+    const id = req.sessionID;
+    const isUnchanged = loadedFields && id === ids.original && !isModified(state);
+    if (isUnchanged) store.touch(id, session, callback);
+    else store.set(id, session, callback);
+  });
   try {
     return end();
   } finally {

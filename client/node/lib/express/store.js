@@ -181,7 +181,9 @@ class CloakroomStore extends expressSession.Store {
     const isCookiesSession = !known && req.sessionStore === this && req.sessionID === core.id;
     const state = known ?? new RequestState(this.#site, req, core);
     const session = state.load(core, data);
-    if (isCookiesSession && state.res && !state.isSocket) stopHashing(state, data);
+    // Only express-session knows its option `resave`, which decides whether it calls `touch`.
+    const hasOwnTouch = this.touch === OWN_TOUCH;
+    if (isCookiesSession && hasOwnTouch && state.res && !state.isSocket) stopHashing(state, data);
     if (core.hasSocketAccess) this.#socketSessions.add(req, core);
     return session;
   }
@@ -459,5 +461,7 @@ class CloakroomStore extends expressSession.Store {
     this.#sockets.socketIo.guard(io);
   }
 }
+
+const OWN_TOUCH = CloakroomStore.prototype.touch;
 
 module.exports = { CloakroomStore };
