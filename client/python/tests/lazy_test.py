@@ -133,6 +133,12 @@ class DjangoLazyTest(LargeSessions, DjangoCase):
             session.save()
         self.assertEqual(SessionStore(self.key)["cart"][-2:], ["save", "load"])
 
+    def test_load_returns_a_plain_dict(self) -> None:
+        self.fill()
+        for data in (SessionStore(self.key).load(),
+                     self.visit(lambda request: request.session["one"] and request.session.load())):
+            self.assertEqual((type(data), data), (dict, DATA))
+
     def test_pickled_session_object_can_be_changed_and_saved(self) -> None:
         self.fill()
         session = SessionStore(self.key)

@@ -104,9 +104,10 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
         key = self._session_key
         if key is None:
             return {}
-        if self._core.user:
-            return self._reload(key)
-        return self._open(key)
+        is_for_cache = self.accessed and not hasattr(self, "_session_cache")
+        data = self._reload(key) if self._core.user else self._open(key)
+        # An application that calls this itself gets a plain dict, which any library can read.
+        return data if is_for_cache else data.copy()
 
     def _open(self, key: str) -> Data:
         data = self._client._run(self._core.open(key))
