@@ -16,7 +16,7 @@ def program(command: list[str], *packages: str) -> Program:
                 "print('Python', platform.python_version())\n"
                 "for name in sys.argv[1:]: print(name, m.version(name))",
                 *packages, "redis", "hiredis"]
-    return Program(command, versions, platform="django6", pages=40, starts=2)
+    return Program(command, versions, platform="django6", pages=40)
 
 
 ROWS: list[Row] = [
