@@ -18,6 +18,7 @@ require_relative "login_cases"
 require_relative "logout_cases"
 require_relative "migration_cases"
 require_relative "nesting_cases"
+require_relative "ordinary_cases"
 require_relative "passive_cases"
 require_relative "read_cases"
 require_relative "response_cases"
@@ -40,8 +41,8 @@ require_relative "shared_cookie_test"
 
 CASES = [AddressCases, AuthAgeCases, ByIdCases, DataCases, DuplicateLoginCases, FaultCases, GraceCases,
          HistoryCases, IdCases, ImpersonationCases, ImpersonatorOptionCases, LateCases, LifetimeCases, LoginCases,
-         LogoutCases, MigrationCases, NestingCases, PassiveCases, ReadCases, ResponseCases, ScopeCases, SwitchCases,
-         UpdateCases, UpdateRaceCases, UserCases].freeze
+         LogoutCases, MigrationCases, NestingCases, OrdinaryCases, PassiveCases, ReadCases, ResponseCases, ScopeCases,
+         SwitchCases, UpdateCases, UpdateRaceCases, UserCases].freeze
 
 # Runs the shared cases against the Rack store.
 class RackTest < Minitest::Test
@@ -103,6 +104,18 @@ class RailsTest < Minitest::Test
     store.class::SessionHash.superclass.create(store, request, {})[:cart] += 1
     store.commit_session(request, ActionDispatch::Response.new)
     assert_equal({ "cart" => 2 }, data)
+  end
+
+  # Fails as Marshal does for a class that no longer exists.
+  module MissingClass
+    def self.dump(value) = value
+    def self.load(_bytes) = raise(ArgumentError, "undefined class/module Absent")
+  end
+
+  def test_value_of_a_missing_class_raises_the_error_of_rails
+    @options[:serializer] = MissingClass
+    visit { |session| session[:odd] = "text" }
+    assert_raises(ActionDispatch::Session::SessionRestoreError) { visit { |session| session[:odd] } }
   end
 
   def test_a_removed_name_in_rescue_responses_names_its_successor

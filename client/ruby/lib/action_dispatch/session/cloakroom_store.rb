@@ -18,6 +18,10 @@ module ActionDispatch
       class SessionHash < RailsSession
         include Cloakroom::Session::SessionHooks
 
+        def decoded_values = @delegate
+
+        def decoding(&block) = @by.stale_session_check!(&block)
+
         # Hides the session id, which Rails would otherwise show, even in a NoMethodError's message.
         def inspect = loaded? ? to_hash.inspect : super
       end
@@ -82,8 +86,7 @@ module ActionDispatch
 
       def finish_devise(request)
         warn_of_customizations(request) unless @customizations_checked
-        state = request_state(request)
-        state.synchronize { state.logins.settle }
+        request_state(request).settle
         remember_me(request).complete_logout
         remember_me(request).unlink_deleted_cookies
       end
@@ -107,6 +110,8 @@ module ActionDispatch
         remember_me = Cloakroom::Session::RememberMe.new(request_state(request))
         request.set_header(Cloakroom::Session::RememberMe::KEY, remember_me)
       end
+
+      def ordinary_commit?(request) = remember_me(request).nil? || remember_me(request).links.none?
 
       def write_at_commit(request, data)
         return super unless @devise

@@ -4,6 +4,7 @@ require "redis"
 require_relative "auth_age"
 require_relative "low_level_client"
 require_relative "outage"
+require_relative "pool"
 
 module Cloakroom
   module Session
@@ -201,6 +202,7 @@ module Cloakroom
       end
 
       def borrow(&block)
+        return @redis.with(&block) if @redis.is_a?(Pool) # Its clients are never shared.
         return exclusively(@redis, &block) if @redis.is_a?(Redis) || !@redis.respond_to?(:with)
 
         @redis.with { |redis| exclusively(redis, &block) }

@@ -14,14 +14,20 @@ module Cloakroom
       # The cluster slot of a name: the CRC16 of the name or of its {hash tag}, cut to 14 bits.
       def self.slot(name)
         hash_tag = name.b[/\A[^{]*\{([^}]+)\}/, 1]
-        checksum = (hash_tag || name).each_byte.reduce(0) { |crc, byte| ((crc & 0xff) << 8) ^ CRC[(crc >> 8) ^ byte] }
-        checksum & 0x3fff
+        slot_of_bytes((hash_tag || name).bytes)
+      end
+
+      def self.slot_of_bytes(bytes)
+        crc = 0
+        bytes.each { |byte| crc = ((crc & 0xff) << 8) ^ CRC[(crc >> 8) ^ byte] }
+        crc & 0x3fff
       end
 
       # Two-character id suffixes, indexed by the bits of the cluster slot that they flip. The CRC is linear, so a
       # suffix flips the same bits for every id.
-      SUFFIXES = [*"0".."9", *"A".."Z", *"a".."z"].repeated_permutation(2).to_h { |two| [slot(two.join), two.join] }
+      SUFFIXES = [*"0".."9", *"A".."Z", *"a".."z"].map(&:ord).repeated_permutation(2).to_h { [slot_of_bytes(_1), _1] }
       private_constant :CRC, :SUFFIXES
+      private_class_method :slot_of_bytes
 
       # Generates an id with more than 192 random bits, in the same cluster slot as +slot_key+ if that is given.
       def self.generate(slot_key = nil)
@@ -44,8 +50,8 @@ module Cloakroom
         wanted = slot(slot_key)
         0.step do |attempt|
           id = yield attempt
-          suffix = SUFFIXES[slot("#{id}\0\0") ^ wanted]
-          return id + suffix if suffix
+          suffix = SUFFIXES[slot_of_bytes(id.bytes.push(0, 0)) ^ wanted]
+          return id + suffix.pack("U*") if suffix
         end
       end
     end

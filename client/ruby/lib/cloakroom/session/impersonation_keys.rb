@@ -29,6 +29,9 @@ module Cloakroom
       # Whether +data+ have such a key, or the nested one.
       def marked?(data) = @option&.value(data) || data[MASQUERADE]
 
+      # Whether +fields+ have a key that may be such a marker, or contain one.
+      def among?(fields) = fields.key?(MASQUERADE) || fields.key?(@option&.key)
+
       # Whether the request with these Edits has written one. The store sees no assignment inside a value, so a nested
       # key counts if it has changed.
       def written?(data, edits)

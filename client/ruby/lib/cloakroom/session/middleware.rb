@@ -15,6 +15,7 @@ require_relative "adapter/hooks"
 require_relative "adapter/impersonation"
 require_relative "adapter/logins"
 require_relative "adapter/logouts"
+require_relative "adapter/ordinary_request"
 require_relative "adapter/other_session"
 require_relative "adapter/request_api"
 require_relative "adapter/request_state"
@@ -36,6 +37,8 @@ module Cloakroom
         @config = Config.new(options)
         @meta = options.fetch(:meta, Browser::META)
         @setup = [self.class, options.dup]
+        # An OrdinaryRequest would bypass a subclass's own versions of these methods.
+        @overrides_storage = %i[find_session write_session].any? { |name| method(name).owner != Middleware }
         require_relative "adapter/warden_hooks" if defined?(::Warden::Manager)
       end
 
@@ -48,6 +51,7 @@ module Cloakroom
 
         outer_env = env.slice(*ENV_KEYS) if earlier&.surrounds?(browser)
         state = begin_request(env, browser, earlier)
+        state.hand_over if @overrides_storage
         browser.mark_passive if @config.passive&.call(browser.request)
         Client.reporting_to(DeviceCallListener.new(state)) { super }
       ensure
@@ -159,6 +163,13 @@ module Cloakroom
 
         state.stored_id
       end
+
+      # An OrdinaryRequest saves the session here, and leaves Rack nothing to commit.
+      def commit_session?(request, session, options)
+        super && !(ordinary_commit?(request) && request_state(request)&.write_ordinary(session, options))
+      end
+
+      def ordinary_commit?(_request) = true
 
       def force_options?(options) = super || options[:reauth]
 

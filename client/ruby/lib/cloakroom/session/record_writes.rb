@@ -71,8 +71,7 @@ module Cloakroom
       #
       # If two requests renew the id at once, the second saves through this method, and passes its grace period in
       # seconds as +grace+. Its changes are then hidden from the replaced id, like those of the first.
-      def update(fields, *options, grace: nil)
-        changes = changes_for(fields)
+      def update(fields, *options, grace: nil, changes: changes_for(fields))
         is_conditional = grace || options.any? || @revision.grace.snapshots? || changes.key?(Lifetime::FIELD)
         return update_conditionally(fields, changes, options, grace) if is_conditional
 
@@ -80,6 +79,9 @@ module Cloakroom
         adopt_write(fields, changes)
         true
       end
+
+      # Like #update, for a caller that knows the difference. A nil value deletes its field.
+      def change(changes) = update(@fields.merge(changes).compact, changes: changes)
 
       # Ends the login, but keeps the id. The session is left with +fields+.
       def remove_user(fields, *options)

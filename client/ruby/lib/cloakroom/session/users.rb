@@ -51,6 +51,13 @@ module Cloakroom
         names
       end
 
+      # The keys of +fields+ that #names needs. A callable may read any.
+      def keys_among(fields)
+        return [@key] if @key
+
+        scopes? ? fields.keys.select { |key| warden_key?(key) } : fields.keys
+      end
+
       # Returns the first of the users +names+ who has the id +value+, in any scope.
       def find(value, names)
         wanted = id(value)

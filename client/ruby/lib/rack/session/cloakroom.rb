@@ -13,6 +13,8 @@ module Rack
       class SessionHash < SecureSessionHash
         include ::Cloakroom::Session::SessionHooks
 
+        def decoded_values = @data
+
         def id=(id)
           @request_state.switch_to_id(id)
         end

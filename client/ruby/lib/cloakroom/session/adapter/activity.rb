@@ -85,7 +85,7 @@ module Cloakroom
       def active? = !@browser.passive? && !options[:skip]
 
       def extend_session(connection)
-        @record.extend_idle_timeout(connection) if active? && core.record.equal?(@record) && !@record.written?
+        @record.extend_idle_timeout(connection) if active? && @state.record.equal?(@record) && !@record.written?
       end
 
       def changed_keys(data)

@@ -14,7 +14,6 @@ module Cloakroom
       def initialize(state)
         @state = state
         @contents = state.contents
-        @logins = state.logins
       end
 
       # Runs a method that changes the session object.
@@ -23,14 +22,15 @@ module Cloakroom
       #   written   all keys to which it gives a value
       def change(assigned: nil, deleted: nil, written: [*assigned])
         @state.synchronize do
+          next yield if @state.ordinary&.prepare_change(written, deleted)
+
+          @state.hand_over
           next yield if @contents.restoring?
 
           saves_at_once = after_response? && !@contents.options[:skip]
           before = @contents.data if saves_at_once
           result = yield
-          @logins.keys_written(written)
-          @logins.edits.record_assigned(assigned) if assigned
-          @logins.logouts.key_deleted(deleted) if deleted && @state.users.key?(deleted)
+          record_change(assigned, deleted, written)
           save_at_once(before) if saves_at_once
           result
         end
@@ -61,7 +61,15 @@ module Cloakroom
 
       private
 
-      def login_made? = @contents.session.loaded? && @logins.login_made?
+      def logins = @state.logins
+
+      def record_change(assigned, deleted, written)
+        logins.keys_written(written)
+        logins.edits.record_assigned(assigned) if assigned
+        logins.logouts.key_deleted(deleted) if deleted && @state.users.key?(deleted)
+      end
+
+      def login_made? = @contents.session.loaded? && logins.login_made?
 
       def after_response? = @state.sent? && !@state.committing?
 
@@ -84,7 +92,7 @@ module Cloakroom
       def save_at_once(before)
         data = @contents.data
         if error_page?
-          @logins.schedule(data)
+          logins.schedule(data)
           return if @state.core.needs_cookie?(data)
         end
         @state.save if worth_saving?(data, before)

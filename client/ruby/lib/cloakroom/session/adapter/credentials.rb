@@ -12,8 +12,9 @@ module Cloakroom
       # The users whose password the request has checked or set.
       attr_reader :passwords
 
-      def initialize
-        @began = AuthAge.now
+      # +began+ is the AuthAge.now of the request's start.
+      def initialize(began)
+        @began = began
         @passwords = NONE
         @own_revocations = NONE
       end

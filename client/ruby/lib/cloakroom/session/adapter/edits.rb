@@ -13,11 +13,11 @@ module Cloakroom
       attr_reader :before, :users_before
 
       # +before+ is the baseline for detecting changes. The session object has its own copy.
-      def initialize(config, before)
+      def initialize(config, before, users_before = config.users.names(before))
         @config = config
         @users = config.users
         @before = before
-        @users_before = @users.names(before)
+        @users_before = users_before
         @assigned = NONE
         @written = NONE
       end

@@ -128,7 +128,7 @@ module Cloakroom
         return false if login_announced?(arrivals)
         return true if plugin_switch?(data)
 
-        @logins.impersonator_read? && !arrivals.include?(core.user) && !core.was_reset? && !marker_deleted?(data)
+        @state.impersonator_read? && !arrivals.include?(core.user) && !core.was_reset? && !marker_deleted?(data)
       end
 
       def login_announced?(arrivals)

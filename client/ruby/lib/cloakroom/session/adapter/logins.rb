@@ -24,12 +24,12 @@ module Cloakroom
 
       attr_reader :credentials
 
-      def initialize(config, state)
+      def initialize(config, state, began)
         @state = state
         @contents = state.contents
         @config = config
         @users = config.users
-        @credentials = Credentials.new
+        @credentials = Credentials.new(began)
         record_stored({})
       end
 
@@ -47,9 +47,9 @@ module Cloakroom
       end
 
       # Like #record_stored, but finds the users at once, because the application may change the values in place.
-      def record_loaded(data)
+      def record_loaded(data, names = @users.names(data))
         record_stored(data)
-        edits
+        @edits = Edits.new(@config, @baseline, names)
         keys = @users.impersonation_keys
         impersonation if keys.marked?(data) || keys.option&.nested?
       end
@@ -78,18 +78,6 @@ module Cloakroom
 
       # The Impersonation::Roles that the session will have, or nil.
       def roles(data = nil) = @impersonation&.roles(data || @contents.data)
-
-      def key_read(key)
-        option = @users.impersonation_keys.option
-        record_impersonator_read if option && key.to_s == option.key
-      end
-
-      # Records that the application has asked for the employee, as it must before it lets him switch customers.
-      def record_impersonator_read
-        @impersonator_read = true
-      end
-
-      def impersonator_read? = @impersonator_read
 
       def keys_written(keys)
         edits.record_written(keys)

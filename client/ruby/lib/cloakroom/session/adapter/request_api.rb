@@ -30,11 +30,14 @@ module Cloakroom
       def client = @state.client
 
       # The logged-in user as recorded on the server, or nil. During an impersonation, that is the customer.
-      def user = customer || owner
+      def user
+        record = @state.record
+        @state.ordinary && !Meta.acting_as(record.private_meta) ? record.user : customer || owner
+      end
 
       # The employee who impersonates #user, or nil.
       def impersonator
-        @state.logins.record_impersonator_read
+        @state.record_impersonator_read
         roles.employee if customer
       end
 

@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
-require "forwardable"
 require "monitor"
+require_relative "request_paths"
 
 module Cloakroom
   module Session
@@ -15,13 +15,11 @@ module Cloakroom
     #
     # ActionController::Live and Action Cable use the session in other threads during the commit, hence the lock.
     class RequestState
-      extend Forwardable
+      include RequestPaths
 
       KEY = "cloakroom.request_state"
 
-      attr_reader :logins, :changes, :contents, :browser, :response
-
-      def_delegators :@config, :client, :users, :codec, :watcher, :lifetime
+      attr_reader :changes, :contents, :browser, :response
 
       def initialize(config, browser, core = nil)
         @lock = Monitor.new
@@ -30,12 +28,24 @@ module Cloakroom
         @core = core
         @response = Response.new(browser.request)
         @contents = Contents.new(browser.request, config.users)
-        @logins = Logins.new(config, self)
         @changes = Changes.new(self)
+        @began = AuthAge.now
         @stage = :open
+        @ordinary = OrdinaryRequest.new(self)
+        hand_over if core
       end
 
       def inspect = "#<#{self.class} #{@stage}>"
+
+      def client = @config.client
+
+      def users = @config.users
+
+      def codec = @config.codec
+
+      def watcher = @config.watcher
+
+      def lifetime = @config.lifetime
 
       def synchronize(&block) = @lock.synchronize(&block)
 
@@ -53,16 +63,12 @@ module Cloakroom
         @on_close = block
       end
 
-      # Returns the Core. The first call reads the session.
-      def core
-        # After a successful response, only a stream or a socket still uses the session.
-        return core_with_socket_access if @stage == :sent && !response.error?
-
-        @core || open_core
+      # Records that the application has asked for the employee, as it must before it lets him switch customers.
+      def record_impersonator_read
+        @impersonator_read = true
       end
 
-      # Whether the session has been read.
-      def opened? = !@core.nil?
+      def impersonator_read? = @impersonator_read
 
       def committing? = @stage == :committing
 
@@ -84,16 +90,17 @@ module Cloakroom
       # The first middleware reads the session, and another request logs the user out. If the second middleware read the
       # session again, it would find no user, and mistake the data that it inherits from the first for a new login.
       def core_for(config, browser)
-        @core&.copy(config, browser) if @browser.same_session?(browser)
+        return unless @browser.same_session?(browser)
+
+        hand_over
+        @core&.copy(config, browser)
       end
 
       # Wraps Rack's load of the session, which returns the id and the data.
-      def load
+      def load(&block)
         synchronize do
-          is_refreshed = refresh_before_load == :refreshed
-          logins.prepare_load
-          id_and_data = yield
-          logins.record_loaded(id_and_data.last) if is_refreshed || !@loaded
+          data = ordinary&.load
+          id_and_data = data ? [stored_id, data] : load_all(&block)
           @loaded = true
           id_and_data
         end
@@ -114,7 +121,7 @@ module Cloakroom
 
       # The id under which the session is stored now, or nil.
       def stored_id
-        token = core.record.token
+        token = (ordinary ? record : core.record).token
         return unless token
 
         @stored_id = Rack::Session::SessionId.new(token) unless @stored_id&.public_id.equal?(token)
@@ -127,6 +134,9 @@ module Cloakroom
       # Switches to the session that has this id. An unknown id is not adopted: a loaded session is renewed instead.
       def switch_to_id(id)
         synchronize do
+          next if ordinary && id && id.equal?(@stored_id) # Rails assigns the id that it has just loaded.
+
+          hand_over
           next if opened? && core.id?(id&.to_s)
 
           found = Core.open(@config, id.to_s, browser)
@@ -183,7 +193,7 @@ module Cloakroom
       def commit(rack_response, &block)
         synchronize do
           stage_before = @stage
-          logins.settle
+          @logins&.settle
           @stage = :committing
           @sets_cookie = nil
           @written = nil
@@ -224,36 +234,21 @@ module Cloakroom
 
       private
 
-      # Another thread may have read the session while this one was waiting for the lock.
-      def open_core
-        synchronize do
-          next @core if opened?
-
-          @core = Core.open(@config, browser.id, browser, extension)
-          activity.extend_in_time(@core.record) if @core.record.ttl_at_read
-          @core
-        end
-      end
-
-      # When the first read extends the session. After the commit, nothing follows that could do it later.
-      def extension
-        return :never if browser.passive?
-
-        @stage == :open || committing? ? :later : :now
+      def load_all
+        hand_over
+        is_refreshed = refresh_before_load == :refreshed
+        logins.prepare_load
+        id_and_data = yield
+        logins.record_loaded(id_and_data.last) if is_refreshed || !@loaded
+        id_and_data
       end
 
       # A request has failed. Its logouts hold, but nothing else is stored.
       def abandon
         @stage = :failed
-        logins.settle
+        @logins&.settle
       ensure
         @core&.close
-      end
-
-      def core_with_socket_access
-        opened = @core || open_core
-        opened.record.start_socket_access
-        opened
       end
 
       # Reads the session again on a socket, and when the application reloads it. Returns the result of Storage#refresh.
@@ -275,15 +270,17 @@ module Cloakroom
         contents.reload if found.record.token
       end
 
-      # On a full disk, a request that has changed nothing goes on without its extension.
       def write_with_cookie(data)
         seconds = changes.requested_lifetime(@config.lifetime)
         @sets_cookie = core.commit(data, seconds: seconds, keep_empty: @id_was_seen)
         true
       rescue Redis::CommandError => e
-        raise unless Connection.disk_full?(e) && core.record.token && activity.bookkeeping_only?(data)
+        dispensable_write?(e, data) || raise
+      end
 
-        true
+      # On a full disk, a request that has changed nothing goes on without its extension.
+      def dispensable_write?(error, data)
+        Connection.disk_full?(error) && core.record.token && activity.bookkeeping_only?(data)
       end
 
       # Rack's option +defer+ withholds the cookie. A new id turns it off, because the browser would lose its session.
@@ -304,7 +301,7 @@ module Cloakroom
 
       def finish_commit
         @core&.close
-        logins.record_stored(@written || contents.data) if @loaded
+        @logins&.record_stored(@written || contents.data) if @loaded
         contents.cancel_renewal
         @stage = :sent
       end

@@ -26,6 +26,9 @@ module Cloakroom
         @sent_cookies ||= RememberCookie.all(ActionDispatch::Cookies::CookieJar.build(@request, @request.cookies))
       end
 
+      # Whether neither the request nor its response has a remember cookie, which leaves #commit nothing to link.
+      def none? = !(@issued.any? || sent_cookies.any? || current_cookies.any?)
+
       def sent_cookie(scope) = sent_cookies.find { |cookie| cookie.scope == scope }
 
       # Whether +link+ leads to the request's own device.
