@@ -11,7 +11,9 @@ EXPRESS = ["express", "express-session"]
 
 
 def site(packages: list[str], script: str, *args: str) -> Program:
-    node = ["env", f"NODE_PATH={MODULES}", "NODE_ENV=production", "node"]
+    # A site idles during the other sites' turns. V8 would then shrink its heap and drop compiled
+    # code, which it never does in a busy process.
+    node = ["env", f"NODE_PATH={MODULES}", "NODE_ENV=production", "node", "--no-memory-reducer"]
     return Program([*node, str(SITES / script), *args],
                    [*node, "-e", VERSIONS, *packages, "connect-redis", "redis"],
                    pages=100, warming_rounds=8, connections=10, starts=1)
