@@ -57,6 +57,11 @@ DIFFERENCES: dict[str, dict[str, str]] = {
     "python": {
         "django_requests_test.Failures.test_uncaught_session_limit_error_keeps_the_anonymous_data":
             REFUSAL,
+        **dict.fromkeys((
+            "django_requests_test.Failures.test_outage_at_any_login_command_leaves_a_valid_cookie",
+            "footprint_test.DjangoFootprintTest.test_visitors_login_replaces_only_the_browsers_key",
+            "footprint_test.FlaskFootprintTest.test_visitors_login_replaces_only_the_browsers_id"),
+            "a login sends one command fewer"),
         "core_test.CoreTest.test_lifetime_comes_from_the_policy_without_max_age": LIFETIME,
         "duplicates_test.CoreTest."
         "test_logins_are_no_duplicates_with_another_path_or_without_a_secret": SECRET,
