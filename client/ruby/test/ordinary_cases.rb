@@ -28,7 +28,8 @@ module OrdinaryCases
   end
 
   READERS = [proc { _1.fetch("lang") }, proc { _1.dig("cart", 0, "id") }, proc { _1.key?("lang") }, :empty?, :keys,
-             :values, :to_h, :inspect, proc { _1.enum_for(:each).to_a }, proc { _1.delete("lang") }].map(&:to_proc)
+             :values, :to_h, :inspect, proc { _1.enum_for(:each).to_a }, proc { _1.update("views" => 3) },
+             proc { _1.delete("lang") }].map(&:to_proc)
 
   def test_each_reader_sees_keys_that_are_not_decoded_yet
     visit { |session| session.update(VALUES) }

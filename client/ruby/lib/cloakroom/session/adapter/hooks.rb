@@ -49,6 +49,7 @@ module Cloakroom
         merges = %i[update merge!].include?(name)
         type.define_method(name) do |*hashes|
           merges && hashes.all?(Hash) ? load_for_write! : @request_state.hand_over
+          @request_state.all_read # These methods return the whole Hash.
           keys = hashes.grep(Hash).flat_map(&:keys).map(&:to_s)
           @request_state.changes.change(written: keys) { super(*hashes) }
         end
