@@ -164,6 +164,7 @@ def start_ms(program: Program, store: Running) -> float:
 
 
 def run(program: Program, context: Context) -> tuple[dict, dict]:
+    program.tools()  # builds a site in Go or Java, which may take longer than a server may start
     stores = context.filled()
     starts = in_turns(context, program.starts, {
         name: {"start": functools.partial(start_ms, program, store)}

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # serve.sh [JAVA OPTION ...]: builds what has changed into build/java, and runs shop/Host.java with
 # the jar of client/java. CLOAKROOM_BOOT chooses Spring Boot 3 or 4, which is the default.
+# CLOAKROOM_MAIN names another main class.
 set -euo pipefail
 app=$(realpath "$(dirname "$0")")
 root=$(realpath "$app/../../..")
@@ -47,4 +48,4 @@ make_app() {
   make_if_changed "libraries-$boot" "$app/pom.xml"
   make_if_changed "app-$boot" "$app"/{pom.xml,shop}
 } 9>"$out/lock" >&2 </dev/null
-exec java "$@" -cp "$(classpath)" shop.Host
+exec java "$@" -cp "$(classpath)" "${CLOAKROOM_MAIN:-shop.Host}"
