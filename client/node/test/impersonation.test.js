@@ -86,8 +86,12 @@ for (const Store of [CloakroomStore, DropInStore]) {
       assert.deepEqual(await sam.run(read), {});
     });
 
-    test(`${name}: an announced login is her own, even if the key was read`, async (t) => {
-      const { after, store } = await start(t, ofPassport);
+    test(`${name}: a login is hers if it is announced, or only a middleware reads`, async (t) => {
+      const showBanner = (req, res, next) => {
+        res.locals.employee = req.session.employee;
+        next();
+      };
+      const { after, store } = await start(t, { ...ofPassport, beforeRoutes: showBanner });
       const passport = new Passport();
       passport.serializeUser((who, done) => done(null, who));
       const strategy = { authenticate() { this.success('bob'); } };

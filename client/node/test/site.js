@@ -9,7 +9,7 @@ const { connect } = require('./server');
 
 async function site(t, {
   kind, link, express = 'express', passport = 'passport', middleware, Store = CloakroomStore,
-  ...options
+  beforeRoutes = [], ...options
 } = {}) {
   const client = options.client ?? await connect(t, kind, link);
   const store = new Store({ client, namespace: 'shop', ...options });
@@ -23,7 +23,7 @@ async function site(t, {
   const pages = [];
   const server = require(express)()
     .set('env', 'test')
-    .use(stack)
+    .use(stack, beforeRoutes)
     .get('/:path', async (req, res, next) => {
       try {
         const result = await pages[req.query.page](req, res) ?? null;

@@ -66,16 +66,18 @@ class ImpersonatorKey {
   }
 
   /**
-   * Begins to notice uses of an impersonated session's key, and forgets earlier ones.
-   * @param {Data | undefined} session
+   * Begins to notice uses of an impersonated session's key, and forgets earlier ones. A read counts
+   * only in a route, because a middleware may read the key on every page, as for a banner.
+   * @param {{session?: Data, route?: unknown}} req
    */
-  watch(session) {
+  watch(req) {
     const { key } = this;
+    const { session } = req;
     if (!session || !key || !Object.hasOwn(session, key)) return;
     let value = session[key];
     Object.defineProperty(session, key, {
       get: () => {
-        this.#used.add(session);
+        if (req.route) this.#used.add(session);
         return value;
       },
       set: (given) => {

@@ -110,7 +110,7 @@ function watchPassport(req, request) {
     get: () => manager && Object.assign(Object.create(manager), { logIn }),
     set(given) {
       manager = given;
-      if (request.lastLogin.actingAs) impersonator.watch(req.session);
+      if (request.lastLogin.actingAs) impersonator.watch(req);
     },
   });
 }

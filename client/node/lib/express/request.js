@@ -115,7 +115,7 @@ const ACCESSORS = {
     set(manager) {
       this[MANAGER] = manager;
       const { core, site } = stateOf(this);
-      if (core.actingAs) site.impersonator.watch(this.session);
+      if (core.actingAs) site.impersonator.watch(this);
     },
   },
 };
