@@ -42,6 +42,7 @@ class Ordinary(Pages):
                  ("[[new Item('a')]]", "$item = $_SESSION['v'][0][0]; $item->more = 1;"),
                  ("[new Legacy()]", "$item = $_SESSION['v'][0]; $item->text = 'b';"),
                  ("[&$n, &$n]", "$copy = $_SESSION['v']; $copy[0] = 2;"),
+                 ("[1, 1]", "$_SESSION['v'][1] = &$_SESSION['v'][0];"),
                  ("['a' => 1, 'b' => 2]", "krsort($_SESSION['v']);"),
                  ("[0.0]", "$_SESSION['v'][0] = -0.0;"),
                  ("1", "$_SESSION['v'] = '1';"),

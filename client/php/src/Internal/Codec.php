@@ -8,12 +8,9 @@ namespace Cloakroom\Internal;
 final class Codec
 {
     /**
-     * These match the fields in which `===` can miss a change: those with an object, and those with a reference or the
-     * float 0, which equals -0. A false match only costs a serialize(). One pattern for all would be ten times slower.
+     * @var array<string|int> The strings and integers of the session that was decoded last. In other values, `===` can
+     *     miss a change: within an object, a new reference, or the sign of a zero.
      */
-    private const MUTABLE = ['/[OC]:/', '/[Rd]:(?:(?<=R:)|-?0;)/'];
-
-    /** @var array<mixed> The values of the session that was decoded last, as far as they are immutable. */
     private array $values = [];
     /** @var array<string> Their fields. encode() reuses a field while its value is identical. */
     private array $fields = [];
@@ -40,7 +37,6 @@ final class Codec
     {
         $values = $this->values;
         $known = $this->fields;
-        // PHP copies an array before it changes it, so an untouched one is compared by its address.
         if ($values === $data) {
             return $known;
         }
@@ -52,11 +48,6 @@ final class Codec
             }
             $stored = $this->classes === null ? $value : $this->reduce($value, JSON_THROW_ON_ERROR);
             $fields[$key] = \is_int($stored) ? "$stored" : \serialize($stored);
-            // Unlike an array that the page has built, these can hold no reference.
-            if (\is_string($value) || \is_int($value)) {
-                $this->values[$key] = $value;
-                $this->fields[$key] = $fields[$key];
-            }
         }
         return $fields;
     }
@@ -71,6 +62,7 @@ final class Codec
     {
         $options = $this->classes === null ? null : ['allowed_classes' => [\stdClass::class, ...$this->classes]];
         $data = [];
+        $others = [];
         foreach ($fields as $key => $text) {
             if (($text[1] ?? '') !== ':' && $text === (string) (int) $text) {
                 $data[$key] = (int) $text;
@@ -79,17 +71,13 @@ final class Codec
             $value = $options ? @\unserialize($text, $options) : @\unserialize($text);
             if ($value !== false || $text === 'b:0;') {
                 $data[$key] = $options ? $this->reduce($value, JSON_PARTIAL_OUTPUT_ON_ERROR) : $value;
-            } else {
-                unset($fields[$key]);
+            }
+            if (!\is_string($value)) {
+                $others[$key] = true;
             }
         }
-        $mutable = [];
-        $all = \implode($fields);
-        foreach (self::MUTABLE as $pattern) {
-            $mutable += \preg_match($pattern, $all) ? preg_grep($pattern, $fields) : [];
-        }
-        $this->values = $mutable ? \array_diff_key($data, $mutable) : $data;
-        $this->fields = $mutable ? \array_diff_key($fields, $mutable) : $fields;
+        $this->values = $others ? \array_diff_key($data, $others) : $data;
+        $this->fields = $others ? \array_diff_key($fields, $others) : $fields;
         return $data;
     }
 
