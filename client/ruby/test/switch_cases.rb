@@ -41,6 +41,33 @@ module SwitchCases
     assert_equal [{ "user_id" => "bob" }, [], [nil]], [data, acting_as, acting_as("bob")]
   end
 
+  # As Sorcery's login does, against session fixation.
+  def copy_into_new_session(session)
+    copy = session.to_hash
+    session.destroy
+    copy.each { |key, value| session[key] = value }
+  end
+
+  def test_login_that_copies_the_session_gains_no_way_back
+    impersonate
+    log = warnings { visit { |session| copy_into_new_session(session) && session[:user_id] = "bob" } }
+    assert_equal [{ "user_id" => "bob" }, ["bob"], 1], [data, acting_as, log.scan("may be a switch").size]
+  end
+
+  def test_announced_login_is_her_own_although_it_copies_the_session
+    %w[begin_login reauth].each do |call|
+      impersonate
+      visit { |session, own| copy_into_new_session(session) && (session[:user_id] = call) && own.public_send(call) }
+      assert_equal [{ "user_id" => call }, [], [nil]], [data, acting_as, acting_as(call)]
+    end
+  end
+
+  def test_switch_may_assign_the_key_after_it_has_copied_the_session
+    impersonate
+    visit { |session| copy_into_new_session(session) && session.update(by: "sam", user_id: "bob") }
+    assert_equal [{ "by" => "sam", "user_id" => "bob" }, ["bob"]], [data, acting_as]
+  end
+
   def impersonate_with_warden
     @options[:impersonator] = :by
     visit { |_, _, warden| warden.set_user("sam") }

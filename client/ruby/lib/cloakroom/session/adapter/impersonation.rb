@@ -10,6 +10,7 @@ module Cloakroom
     #   The request                                             Is
     #   writes a marker of ImpersonationKeys, and a new user    entering, or going on to another customer
     #   reads the marker, and writes another customer           going on to her, unless it announces a login
+    #   copies the session, and writes another customer         the same
     #   logs out and in, and leaves a key that has a function   the same, or leaving
     #   deletes the marker, and writes the employee             leaving
     #   logs nobody in                                          an ordinary request on the customer's pages
@@ -26,6 +27,7 @@ module Cloakroom
         @users = state.users
         @keys = @users.impersonation_keys
         @authenticated = []
+        @written = []
         @employee_ids = Hash.new { |ids, value| ids[value] = employee_id(value) }
       end
 
@@ -40,9 +42,18 @@ module Cloakroom
         @authenticated |= @users.names(@state.contents.data.slice(key))
       end
 
+      # Records that the application has given these +keys+ a value.
+      def record_written(keys)
+        return unless core.acting_as
+
+        @written.concat(keys)
+        @customer_copied = true if @users.names(@state.contents.data.slice(*keys)).include?(core.acting_as)
+      end
+
       # Forgets what the request has done, once that is stored.
       def reset
-        @announced = @ended = nil
+        @announced = @ended = @customer_copied = nil
+        @written.clear
       end
 
       # Returns the Roles that +data+ imply, or nil if they have only ordinary logins.
@@ -96,7 +107,16 @@ module Cloakroom
 
       def password_login?(arrivals) = (arrivals & @logins.credentials.passwords).any?
 
-      def marker_written?(data) = @keys.written?(data, edits)
+      def marker_written?(data) = @keys.written?(data, edits) && !marker_copied?(data)
+
+      # Whether the request has only put the marker back, along with the customer whom it has then replaced. A login
+      # does that if it carries the session's data over a reset.
+      def marker_copied?(data)
+        return false unless @customer_copied && own_marker?(data) && !@users.names(data).include?(core.acting_as)
+
+        key = @keys.option.key
+        !@keys.option.nested? && @written.count(key) == 1 && !edits.changed?(key, data)
+      end
 
       def own_marker?(data) = @keys.option&.value(data)
 
@@ -126,7 +146,7 @@ module Cloakroom
       # Whether a login that leaves the marker as it is may be the employee's switch to the next customer.
       def going_on?(data, arrivals)
         return false if login_announced?(arrivals)
-        return true if plugin_switch?(data)
+        return true if plugin_switch?(data) || marker_copied?(data)
 
         @state.impersonator_read? && !arrivals.include?(core.user) && !core.was_reset? && !marker_deleted?(data)
       end

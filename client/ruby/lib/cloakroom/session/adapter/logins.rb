@@ -82,6 +82,7 @@ module Cloakroom
       def keys_written(keys)
         edits.record_written(keys)
         impersonation if keys.any? { |key| @users.impersonation_keys.marker?(key) }
+        @impersonation&.record_written(keys)
       end
 
       # Completes the request's logouts, unless they were part of a switch, and an impersonation that has ended.
