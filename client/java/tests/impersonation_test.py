@@ -224,6 +224,12 @@ class OwnCode(Cases, ShopCase):
         browser.status(self.LEAVE)
         self.assertEqual((browser.user, self.owner(browser)), (user, (user, "")))
 
+    def test_read_in_a_filter_without_an_order_makes_no_login_a_switch(self) -> None:
+        browser, user = self.acting(), self.place.new_user()
+        browser.get("/calls", calls=f'[["login", "{user}"]]', banner="on")
+        browser.status(self.LEAVE)
+        self.assertEqual((browser.user, self.owner(browser)), (user, (user, "")))
+
     def test_site_may_invalidate_the_session_when_it_switches(self) -> None:
         browser = self.signed_in(self.name)
         calls(browser, ["invalidate"], ["set", "impersonator", self.name], ["login", self.customer])

@@ -177,6 +177,17 @@ class Options {
     }
   }
 
+  /** Has no order, like most filters of an application. */
+  @Bean
+  Filter banner() {
+    return (request, response, chain) -> {
+      if (request.getParameter("banner") != null) {
+        ((HttpServletRequest) request).getSession().getAttribute("impersonator");
+      }
+      chain.doFilter(request, response);
+    };
+  }
+
   /** Answers polls in the ways that extend no session in Spring's repositories. */
   @Bean
   FilterRegistrationBean<Filter> polls(

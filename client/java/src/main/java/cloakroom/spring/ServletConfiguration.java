@@ -82,7 +82,10 @@ class ServletConfiguration {
 
   @Bean
   FilterRegistrationBean<Filter> cloakroomLastFilter() {
-    return new FilterRegistrationBean<Filter>(RequestState::lastFilter);
+    var registration = new FilterRegistrationBean<Filter>(RequestState::lastFilter);
+    // The application's filters have the same lowest precedence by default, and would come later.
+    registration.setMatchAfter(true);
+    return registration;
   }
 
   /**
