@@ -135,6 +135,14 @@ for (const Store of [CloakroomStore, DropInStore]) {
     assert.deepEqual(summary(await store.devices(7)), [['ana', SAM.email]]);
   });
 
+  test(`${Store.name}: after beginLogin, another user gets no way back`, async (t) => {
+    const { after, store } = await start(t);
+    const bob = await after(put(SAM), enter,
+      inTurn((req) => store.beginLogin(req), put({ userId: 'bob' })));
+    assert.deepEqual(await bob.run(read), { userId: 'bob', email: SAM.email });
+    assert.deepEqual([await store.devices(7), (await store.devices('bob')).length], [[], 1]);
+  });
+
   test(`${Store.name}: an impersonation that was stored without the option ends`, async (t) => {
     const older = await site(t, { Store, user });
     const { browser, send, store } = await start(t, { client: older.client });

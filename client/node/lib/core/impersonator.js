@@ -22,6 +22,10 @@ const UNKNOWN = '\0unknown';
 /** Returns the user whom the application sees. @param {Identity} identity */
 const shownUserOf = ({ user, actingAs }) => actingAs || user;
 
+/** Whether a user is neither the session's owner nor the one that it shows.
+ * @param {string} named @param {Identity} identity */
+const isNewUser = (named, { user, actingAs }) => named !== user && named !== actingAs;
+
 class Impersonator extends ImpersonatorKey {
   /**
    * Works out whose session the data describe. The caller must refuse an impersonation whose user
@@ -94,4 +98,4 @@ class Impersonator extends ImpersonatorKey {
   }
 }
 
-module.exports = { Impersonator, NOBODY, shownUserOf };
+module.exports = { Impersonator, NOBODY, isNewUser, shownUserOf };

@@ -1,6 +1,7 @@
 // Works out whose session a save stores, and the meta that says so. The frameworks give each new id
 // a new session, so a request carries the impersonation and the label from its last one.
 'use strict';
+const { isNewUser } = require('../core/impersonator');
 const { ACTING_AS, LABEL, ifChanged } = require('../core/meta');
 const { PassportLogin } = require('./request-state');
 
@@ -24,8 +25,9 @@ async function ownerOf(request, read, write) {
   const isLogin = login !== PassportLogin.NONE || (request.hasBegunLogin && !read?.user);
   if (impersonator.key === undefined) return { user: named, previous, isLogin };
   const data = await records.decode(write.fields);
+  const isAnnounced = isLogin && login !== PassportLogin.DELAYED && !request.goesOn;
   const identity = impersonator.identify(named, data, previous,
-    isLogin && login !== PassportLogin.DELAYED && !request.goesOn);
+    isAnnounced || (request.hasBegunLogin && isNewUser(named, previous)));
   // @fastify/passport regenerates the session with its old user, and only then sets the new one.
   // That must not store a login of the customer, which would count toward her session limit.
   if (write.restarts && read?.actingAs && identity.user === read.actingAs) {

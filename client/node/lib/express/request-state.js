@@ -4,7 +4,7 @@
 const { promisify } = require('node:util');
 const { answer } = require('../answer');
 const { extendIfDue, extendIfSlow } = require('../core/extension');
-const { NOBODY, shownUserOf } = require('../core/impersonator');
+const { NOBODY, isNewUser, shownUserOf } = require('../core/impersonator');
 const { warnOfChange } = require('../core/passive');
 const { enterScope, scopeOf } = require('../core/scope');
 const { isBackgroundRequest, isEventStream, noCookie } = require('../headers');
@@ -235,8 +235,9 @@ class RequestState {
   /** @param {Data} data */
   #identityOf(data) {
     const named = this.site.userOf(data);
-    const isLogin = this.#eventFor(named) === Announced.LOGIN
+    const isAnnounced = this.#eventFor(named) === Announced.LOGIN
       && !(this.#isLoggingIn && this.#goesOn);
+    const isLogin = isAnnounced || (this.scope.hasBegunLogin && isNewUser(named, this.#lastLogin));
     return this.site.impersonator.identify(named, data, this.#lastLogin, isLogin);
   }
 
