@@ -124,9 +124,17 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
   const bool is_busy = host_->IsBusy();
   if (is_busy) replicas_->ResetLagTimer();  // a slow script blocks replication until it ends
   if (handover_ == Handover::kProposed) return false;
-  if (handover_ == Handover::kWaits) return !is_busy && Leave(next, *shard);
   const auto since_contact_ms = [this](NodeId id) { return AbsentMs(id); };
   const std::vector<NodeId> released = ReleasedReplicas(next, *shard, since_contact_ms);
+  const auto change_in_sync = [&] {
+    std::vector<NodeId> delayed;
+    for (const ShardReplica& replica : shard->replicas)
+      if (next.Find(replica.node)->delayed) delayed.push_back(replica.node);
+    return replicas_->Change(next.version + 1, *shard, released, delayed);
+  };
+  // The handover waits for pending replies, and these may wait for a replica that has stopped.
+  if (handover_ == Handover::kWaits)
+    return !is_busy && (Leave(next, *shard) || (!host_->HasAnswered() && change_in_sync()));
   const bool is_asked = shard->wanted != kNoNode && shard->wanted != node();
   const std::optional<bool> may_leave =
       is_asked ? events_.is_reached(shard->wanted)
@@ -152,10 +160,7 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
     return Leave(next, *shard);
   }
   const bool added = AddReplicas(next, *shard, newest, since_contact_ms);
-  std::vector<NodeId> delayed;
-  for (const ShardReplica& replica : shard->replicas)
-    if (next.Find(replica.node)->delayed) delayed.push_back(replica.node);
-  return replicas_->Change(next.version + 1, *shard, released, delayed) || added;
+  return change_in_sync() || added;
 }
 
 /// The preferred successors among the connected replicas that may take over. While the check of a

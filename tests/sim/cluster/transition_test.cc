@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "redis_compat/command/cluster/cluster_names.h"
+#include "store/cluster/failover/in_sync_replicas.h"
 #include "tests/sim/cluster/lost_nodes.h"
 #include "tests/sim/cluster/resp_client.h"
 #include "tests/sim/cluster/subscriber_counts.h"
@@ -157,6 +158,34 @@ TEST(ShutdownSimTest, AStoppingPrimaryWaitsForTheScriptOfItsSuccessor) {
     ExpectHandOver(world, primary, 5000);
     world.Sleep(4000);
   });
+}
+
+// The logout's reply waits for all in-sync replicas, and the handover waits for that reply.
+TEST(ShutdownSimTest, AReplicaThatHasJustFailedDelaysNoHandover) {
+  for (uint64_t seed = 0; seed < SeedCount(10); ++seed) {
+    World world(seed, World::Weather::kFaults, World::Outages::kNone, /*trace=*/false);
+    const auto run = [&world] {
+      Bootstrap(world, 3);
+      RespClient(world).Insist({"SESSION.CREATE", "web", "k"});
+      world.Sleep(5000);
+      Host& primary = *world.PrimaryOf("k");
+      const auto& replicas = world.topology().ShardWith(primary.id)->replicas;
+      if (InSyncOf(replicas).size() < 3) return world.Problem("the shard has too few replicas");
+      Host& failing = *world.HostOf(replicas[replicas[0].node == primary.id ? 1 : 0].node);
+      failing.Kill();
+      world.Spawn([&world, &primary] {
+        RespClient other(world);
+        other.GoTo(primary);
+        const RespValue reply = other.Ask({"SESSION.REVOKE", "web", "k", "ALL"});
+        if (!reply.ok()) world.Problem("the logout gets {}", reply.Shown());
+      });
+      world.Sleep(20);
+      ExpectHandOver(world, primary, 1600);
+      world.Sleep(500);
+      world.closes = true;
+    };
+    EXPECT_EQ(world.Run(run).problem, "") << "seed " << seed;
+  }
 }
 
 TEST(ShutdownSimTest, AStoppingPrimaryBeginsNoFurtherScript) {
