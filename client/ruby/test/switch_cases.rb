@@ -62,6 +62,20 @@ module SwitchCases
     end
   end
 
+  def test_switch_that_puts_a_nested_key_back_after_a_reset_stays_the_employees
+    @options.update(user: :user_id, impersonator: %i[support by])
+    visit { |session| session[:user_id] = "sam" }
+    visit { |session| session.update(support: { "by" => "sam" }, user_id: "ana") }
+    warnings do
+      visit do |session|
+        support = session[:support]
+        session.destroy
+        session.update(support: support, user_id: "bob")
+      end
+    end
+    assert_equal [["bob"], []], [acting_as, acting_as("bob")]
+  end
+
   def test_switch_may_assign_the_key_after_it_has_copied_the_session
     impersonate
     visit { |session| copy_into_new_session(session) && session.update(by: "sam", user_id: "bob") }

@@ -148,7 +148,8 @@ module Cloakroom
         return false if login_announced?(arrivals)
         return true if plugin_switch?(data) || marker_copied?(data)
 
-        @state.impersonator_read? && !arrivals.include?(core.user) && !core.was_reset? && !marker_deleted?(data)
+        is_kept = core.was_reset? ? own_marker?(data) : !marker_deleted?(data)
+        @state.impersonator_read? && !arrivals.include?(core.user) && is_kept
       end
 
       def login_announced?(arrivals)
