@@ -58,7 +58,7 @@ bool ReplyOrder::Admit(bool alone) {
 }
 
 void ReplyOrder::RecordRefusal() {
-  constexpr TimeMs kNextPartMs = 1000;  // the time until a client sends more of its backlog
+  constexpr TimeMs kNextPartMs = 200;  // the time until a client sends more of its backlog
   refused_ms_ = context_.shard.steady();
   // The server may read faster than the client sends, so a backlog ends only with a pause.
   if (!connection_.reading() || refused_ms_ < backlog_until_ms_)

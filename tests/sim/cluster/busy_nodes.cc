@@ -349,10 +349,10 @@ class BusyNodes {
     RespClient client(world_);
     client.GoTo(host);
     const int64_t sent_ms = world_.now_ms();
-    for (const size_t count : {40U, 1U, 1U}) {
+    for (const size_t count : {40U, 1U, 1U, 1U}) {
       const std::vector<Words> part(count, {"SET", "k", std::string(100'000, 'v')});
       if (client.AskAll(part).back().ok()) world_.Problem("a dead shard has answered");
-      world_.Sleep(300);
+      world_.Sleep(120);
     }
     if (world_.now_ms() - sent_ms > 7500)
       world_.Problem("a backlog for a dead shard takes {} ms", world_.now_ms() - sent_ms);
