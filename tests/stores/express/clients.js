@@ -24,7 +24,9 @@ const CLIENTS = {
 
 async function connect() {
   const client = CLIENTS[STORE_CLIENT]();
-  await client.on('error', () => {}).connect(); // each request reports its own error
+  client.on('error', () => {}); // each request reports its own error
+  // On a busy machine, a short timeout can fail the first handshake of ioredis, which tries again.
+  await client.connect().catch(() => new Promise((resolve) => { client.once('ready', resolve); }));
   return client;
 }
 
