@@ -436,7 +436,6 @@ final class SessionHandler extends HandlerBase implements
         $atShutdown = $caller === Caller::Shutdown;
         $state = $this->save($atShutdown);
         $state->open = $atShutdown;
-        $state->snapshotAtShutdown = $atShutdown ? $state->snapshot() : null;
     }
 
     /**
@@ -449,12 +448,10 @@ final class SessionHandler extends HandlerBase implements
         if (!$state?->open) {
             return;
         }
-        $snapshot = $state->snapshot();
         $state->open = false;
-        if ($snapshot !== $state->snapshotAtShutdown) {
-            $state = $this->save(atShutdown: true);
+        if ($state->snapshotAtShutdown === null || $state->snapshot() !== $state->snapshotAtShutdown) {
+            $this->save(atShutdown: true);
         }
-        $state->snapshotAtShutdown = $snapshot;
     }
 
     private function byId(): ById
@@ -481,7 +478,9 @@ final class SessionHandler extends HandlerBase implements
             if (!$isSaved) {
                 $this->longPath()->state->save();
             }
-            return $this->state();
+            $state = $this->state();
+            $state->snapshotAtShutdown = $atShutdown ? $this->ordinary?->savedSnapshot() ?? $state->snapshot() : null;
+            return $state;
         } catch (\Throwable $e) {
             if ($atShutdown) {
                 Refusal::is($e) ? Refusal::replacePage() : Request::fail();

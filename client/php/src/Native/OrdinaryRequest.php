@@ -127,6 +127,12 @@ final class OrdinaryRequest
         return [$this->site->codec->encode($_SESSION ?? []), $this->record->lifetime];
     }
 
+    /** @return array<mixed> the snapshot() right after save(), which has encoded the data already */
+    public function savedSnapshot(): array
+    {
+        return [$this->record->fields, $this->record->lifetime];
+    }
+
     /** @param array<mixed> $data */
     private function hasSameUser(array $data): bool
     {
