@@ -16,8 +16,7 @@ from ._device_state import NO_DEVICE
 from ._errors import Error, RefreshPending, warn
 from ._redis_py import CLIENT_ERRORS
 from ._replies import named, text, texts
-from ._send import send
-from ._wire import Arg, Plan, option
+from ._wire import Arg, Plan, option, send
 
 Headers = list[tuple[str, str]]
 

@@ -5,7 +5,7 @@ import json
 import pickle
 import re
 import secrets
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from typing import Any
 
@@ -14,6 +14,8 @@ from ._errors import log
 Data = dict[str, Any]
 Fields = dict[str, bytes]
 Fingerprints = dict[str, object]
+# The new field and fingerprint of each changed key. The field of a removed key is None.
+Changes = dict[str, tuple[bytes | None, object]]
 
 
 class _Missing(enum.Enum):
@@ -49,18 +51,20 @@ class Unread:
             self.decode_together((key,))
         return self._values[key]
 
-    def decode_together(self, keys: Iterable[str]) -> None:
+    def decode_together(self, keys: Iterable[str]) -> Data:
+        """Returns the readable values of the keys that were not decoded before."""
         new_keys = [key for key in keys if key not in self._values]
         data = self._codec.data({key: self._fields[key] for key in new_keys if key in self._fields})
         self.fingerprints.update(fingerprints(data))
         for key in new_keys:
             self._values.setdefault(key, data.get(key, MISSING))  # Another thread may be first.
+        return data
 
     def is_unreadable(self, key: str) -> bool:
         return self._values.get(key) is MISSING
 
 
-_IMMUTABLE = {str, int, float, bool, type(None), Unread}
+_IMMUTABLE = {str, int, float, bool, type(None)}
 
 
 def _pickled(value: Any) -> object:
@@ -75,8 +79,23 @@ def fingerprints(data: Data) -> Fingerprints:
     """Returns a fingerprint of each value, to detect changes at any depth. Fingerprints are much
     cheaper than serializing, and are only compared, never unpickled. An immutable value is its own
     fingerprint."""
+    if _IMMUTABLE.issuperset(map(type, data.values())):
+        return data.copy()
     return {key: value if type(value) in _IMMUTABLE else _pickled(value)
-            for key, value in dict.items(data)}
+            for key, value in data.items()}
+
+
+def with_changes(old: Fields, old_fingerprints: Fingerprints, changes: Changes
+                 ) -> tuple[Fields, Fingerprints]:
+    fields = old.copy()
+    new_fingerprints = old_fingerprints.copy()
+    for key, (field, fingerprint) in changes.items():
+        new_fingerprints[key] = fingerprint
+        if field is None:
+            fields.pop(key, None)
+        else:
+            fields[key] = field
+    return fields, new_fingerprints
 
 
 def _never() -> bool:
@@ -121,26 +140,34 @@ class Codec:
                 del fields[key]
         return data
 
-    def fields(self, data: Data, old: Fields, old_fingerprints: Fingerprints
-               ) -> tuple[Fields, Fingerprints]:
+    def changes(self, data: Data, old: Fields, old_fingerprints: Fingerprints,
+                kept: Collection[str] = ()) -> Changes:
         """Encodes the changed values. Unchanged values keep their stored bytes, and unread ones are
-        not even decoded. As `data` does, it drops unreadable fields from `old`."""
-        fields = old.copy()
-        new_fingerprints = old_fingerprints.copy()
+        not even decoded. As `data` does, it drops unreadable fields from `old`.
+
+        kept  the fields that stay although the data lack them
+        """
+        changes: Changes = {}
         for key in old.keys() - dict.keys(data):
-            del fields[key]
-            before = new_fingerprints.pop(key, None)
+            before = old_fingerprints.get(key)
             if type(before) is Unread and before.is_unreadable(key):
                 del old[key]
+            elif key not in kept:
+                changes[key] = None, MISSING
         # Only these can have changed: each of the others is still the same immutable object.
         suspects = {str(key): value.decode(key) if type(value) is Unread else value
                     for key, value in dict.items(data)
                     if value is not old_fingerprints.get(key, MISSING)}
-        for key, now in fingerprints(suspects).items():
-            if suspects[key] is not MISSING:
-                new_fingerprints[key] = now
-                fields[key] = self._field(key, suspects[key], now, old, old_fingerprints)
-        return fields, new_fingerprints
+        for key, value in suspects.items():
+            if value is MISSING:
+                continue
+            now = value if type(value) in _IMMUTABLE else _pickled(value)
+            field = self._field(key, value, now, old, old_fingerprints)
+            if field != old.get(key):
+                changes[key] = field, now
+            else:
+                changes.pop(key, None)  # The data may have the key as a number.
+        return changes
 
     def _field(self, key: str, value: Any, now: object, old: Fields,
                old_fingerprints: Fingerprints) -> bytes:

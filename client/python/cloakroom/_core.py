@@ -1,5 +1,6 @@
 """The session logic for one request, independent of frameworks and I/O. Each adapter has one
 RequestSession for a request, and calls it `core`. The public module core.py is one such adapter.
+The subclass in _ordinary.py adds the short path, which most requests never leave.
 
 Each operation returns a Plan: a generator of commands that a blocking or asyncio client executes.
 Once the generator finishes, the change is stored on the server.

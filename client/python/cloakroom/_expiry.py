@@ -6,8 +6,7 @@ write. A save that has left the field alone has extended the session, and SESSIO
 
 from ._errors import NoSession
 from ._replies import VALID_UNTIL, named, text
-from ._send import Command, send
-from ._wire import Plan
+from ._wire import Command, Plan, send
 
 # Added to the idle timeout by each save that updates VALID_UNTIL. Such a save also writes the
 # version as a float, which tells readers that the timeout includes this second.

@@ -28,10 +28,9 @@ from ._record import Record
 from ._redis_py import CLIENT_ERRORS
 from ._replies import named, text
 from ._request_cookie import CookieUse, RequestCookie
-from ._send import Command, may_have_run
 from ._state import ANONYMOUS, ENDED, ID_SEPARATOR, LOGGED_IN, SUPERSEDED, UNKNOWN, Snapshot, ids_in
 from ._store import RECENT_S
-from ._wire import Arg, Plan
+from ._wire import Arg, Command, Plan, may_have_run
 
 
 class Issuer(Record, DeviceState):
@@ -191,7 +190,8 @@ class Issuer(Record, DeviceState):
         """Returns the same token until one is issued, because the application may have read it."""
         if user not in self._reserved_tokens:
             slot_of = user or self.token or secrets.token_hex(4)
-            self._reserved_tokens[user] = self.store.tokens.random(slot_of)
+            token = self.store.tokens.random(slot_of)
+            self._reserved_tokens = {**self._reserved_tokens, user: token}
         return self._reserved_tokens[user]
 
     def _issue(self, token: str | None, user: str, command: Plan[Any]) -> Plan[Any]:

@@ -1,9 +1,9 @@
 """A session's data that decodes each value at its first use."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
-from ._codec import MISSING, Codec, Data, Fields, Unread
+from ._codec import MISSING, Codec, Data, Fields, Fingerprints, Unread, fingerprints
 
 # Decoding this much in one piece costs less than decoding the few keys of a page one by one.
 _SMALL_KEYS, _SMALL_BYTES = 24, 1024
@@ -26,6 +26,8 @@ class LazyData(dict[str, Any]):
     methods below, because the class has an `__iter__` of its own. Some native libraries, such as
     pydantic, do not. So this class cannot serve a framework that hands its dict to them.
     """
+
+    _as_opened: Fingerprints  # Only the result of `lazy_data` has it.
 
     def _decode(self, key: Any) -> Any:
         value = dict.get(self, key, MISSING)
@@ -54,7 +56,9 @@ class LazyData(dict[str, Any]):
         return value
 
     def get(self, key: str, default: Any = None) -> Any:
-        value = self._decode(key)
+        value = dict.get(self, key, MISSING)
+        if type(value) is Unread:
+            value = self._decode(key)
         return default if value is MISSING else value
 
     def pop(self, key: str, *default: Any) -> Any:
@@ -87,12 +91,24 @@ class LazyData(dict[str, Any]):
     popitem = _after_decoding_all("popitem")
 
 
-def lazy_data(codec: Codec, fields: Fields) -> Data:
-    """Decodes the fields at once if that is cheaper, or if they cannot be decoded later."""
+def lazy_data(codec: Codec, fields: Fields, first_keys: Collection[str]) -> Data:
+    """Decodes `first_keys`, which every request reads. Decodes the other fields too if that is
+    cheaper, or if they cannot be decoded later."""
     is_small = len(fields) <= _SMALL_KEYS and sum(map(len, fields.values())) <= _SMALL_BYTES
     if is_small or not codec.is_lazy():
         return codec.data(fields)
-    return LazyData(dict.fromkeys(fields, Unread(codec, fields)))
+    unread = Unread(codec, fields)
+    placeholders: Fingerprints = dict.fromkeys(fields, unread)
+    data = LazyData(placeholders)
+    data.update(unread.decode_together(fields.keys() & first_keys))
+    placeholders.update(unread.fingerprints)
+    data._as_opened = placeholders
+    return data
+
+
+def first_fingerprints(data: Data) -> Fingerprints:
+    """Returns the fingerprints of a result of `lazy_data`, without decoding any more of it."""
+    return data._as_opened if type(data) is LazyData else fingerprints(data)
 
 
 def raw_items(data: Data) -> Iterable[tuple[str, Any]]:

@@ -32,6 +32,8 @@ def end_of(lifetime: Lifetime) -> float:
 
 
 def timeout(lifetime: Lifetime) -> int:
+    if type(lifetime) is int and 0 < lifetime <= LONGEST_S:
+        return lifetime
     return max(math.ceil(min(time_left(lifetime), LONGEST_S)), 1)
 
 

@@ -29,9 +29,8 @@ from ._presented import presented_tokens
 from ._previous import PreviousSession
 from ._replies import USER_LABEL, device, named, page, text
 from ._request_cookie import CookieUse, RequestCookie
-from ._send import Command, send
 from ._state import SUPERSEDED, Snapshot
-from ._wire import Arg, Plan, listed, paired
+from ._wire import Arg, Command, Plan, listed, paired, send
 
 _ADVICE = ("The user was logged out everywhere after this request began. If the request checks or "
            "resets the password only after that, call begin_login() before the check")

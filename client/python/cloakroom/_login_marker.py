@@ -14,9 +14,8 @@ import hashlib
 
 from ._bearer import FindHeader
 from ._errors import NoSession
-from ._send import send
 from ._store import RECENT_S, Store
-from ._wire import Plan
+from ._wire import Plan, send
 
 _PURPOSE_HEADERS = "sec-purpose", "purpose", "x-sec-purpose"
 _PAGE_DESTINATIONS = "document", "frame", "iframe"

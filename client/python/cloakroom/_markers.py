@@ -8,9 +8,8 @@ from collections.abc import Collection
 from ._errors import NoSession, Quota, TooBig, warn
 from ._lifetimes import LONGEST_S, limits
 from ._replies import named
-from ._send import send
 from ._state import ID_SEPARATOR
-from ._wire import Plan, paired
+from ._wire import Plan, paired, send
 
 MARKER_PREFIX = "cloakroom.moved."  # The prefix of the markers' plain keys.
 

@@ -14,9 +14,8 @@ from ._errors import (Blocked, NoSession, Quota, Revoked, SessionLimit, TooBig, 
 from ._lifetimes import time_left, timeout
 from ._record import Record
 from ._replies import ACTING_AS, USER_LABEL, Stored, named, stored
-from ._send import send
 from ._state import Snapshot
-from ._wire import Arg, Plan, option, paired
+from ._wire import Arg, Plan, option, paired, send
 
 # The exceptions that decoders and the option `user` raise for bad data, but never for an outage.
 _BAD_DATA = (ArithmeticError, AttributeError, EOFError, ImportError, LookupError, RecursionError,

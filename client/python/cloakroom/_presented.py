@@ -12,8 +12,7 @@ from typing import NamedTuple
 
 from ._errors import Replaced
 from ._replies import named, text
-from ._send import send
-from ._wire import Arg, Plan
+from ._wire import Arg, Plan, send
 
 
 class Contents(NamedTuple):

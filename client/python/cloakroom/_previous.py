@@ -13,9 +13,8 @@ from ._codec import Fields
 from ._errors import Replaced
 from ._format import is_superseded
 from ._replies import named, text
-from ._send import Command
 from ._store import Store
-from ._wire import Plan
+from ._wire import Command, Plan
 
 
 class Latest(NamedTuple):

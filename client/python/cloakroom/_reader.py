@@ -8,12 +8,13 @@ from datetime import datetime
 
 from . import _clock
 from ._activity import ORDINARY, PASSIVE, UNDECIDED, Activity, warn_of_change
-from ._codec import Data, fingerprints
+from ._codec import Data
 from ._device_state import NO_DEVICE
 from ._errors import NoSession, Replaced, VersionConflict, WrongDevice, is_disk_full, warn
 from ._expiry import was_saved_without_expiry
 from ._format import NEWEST, REPLACED, is_superseded
 from ._issuer import Issuer
+from ._lazy import first_fingerprints
 from ._lifetimes import Lifetime, end_of, time_left, timeout
 from ._migration import Migration
 from ._presented import presented_tokens
@@ -141,12 +142,13 @@ class Reader(Issuer):
         user, version, handle, fields, meta, due_within_s = stored
         if self.is_guest and user:
             return None  # A guest cookie must never open a logged-in session.
+        replaced_digests = fields.get(REPLACED, b"")
+        has_newest_field = NEWEST in fields
+        is_marked = replaced_digests or has_newest_field
         # The rule "a renewal hides new data". Only a socket that is already open may go on.
-        if is_superseded(token, fields) and not self._is_sockets_token(token):
+        if is_marked and is_superseded(token, fields) and not self._is_sockets_token(token):
             self._record_superseded(token)
             return None
-        replaced_digests = fields.get(REPLACED, b"").split()
-        has_newest_field = NEWEST in fields
         self.store.hide_private(fields)
         acting_as = self._acting_as(stored) if meta.get(ACTING_AS) else ""
         data = self.store.data(fields, acting_as or user, may_defer=True)
@@ -165,18 +167,18 @@ class Reader(Issuer):
         self.state = LOGGED_IN if user else ANONYMOUS
         self.token = token
         self.user = user
-        self.acting_as = acting_as
         if ACTING_AS in meta or USER_LABEL in meta:
+            self.acting_as = acting_as
             self._login_meta_names = frozenset(filter(meta.get, (ACTING_AS, USER_LABEL)))
         self.due_within_s = due_within_s
         self.handle = handle
         self.valid_until = end
         self.seen_version = version
         self._version = version
-        self._replaced_digests = replaced_digests
-        self._has_newest_field = has_newest_field
-        self._saved = Snapshot(fields, fingerprints(self.store.storable(data)),
-                               self.store.user_of(data), lifetime)
+        if is_marked:
+            self._replaced_digests = replaced_digests.split()
+            self._has_newest_field = has_newest_field
+        self._saved = Snapshot(fields, first_fingerprints(data), self.store.user_of(data), lifetime)
         return data
 
     def _acting_as(self, stored: Stored) -> str:

@@ -2,12 +2,12 @@
 
 import contextlib
 import functools
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
 from ._activity import ORDINARY, PASSIVE, warn_of_change
-from ._codec import INTEGER, Data, Fields
+from ._codec import INTEGER, Data, Fields, with_changes
 from ._errors import NoSession, Replaced, VersionConflict
 from ._expiry import EXTRA_IDLE_S
 from ._format import PRIVATE, RENEWAL_FIELDS, is_superseded
@@ -27,7 +27,44 @@ _HOUSEKEEPING = PRIVATE | {"_session_expiry", "_csrftoken", "_permanent", "_fres
 _FRAMEWORKS_WRITES = _HOUSEKEEPING - {"_session_expiry"} | {"_remember_seconds"}
 
 
-class Record:
+class _Attachment:
+    """What a request knows about its stored session. These are the values without one, so a request
+    sets only those that it needs."""
+
+    state: State = NEW
+    token: str | None = None  # The current id.
+    user: str = ""  # The session's user according to the server.
+    acting_as: str = ""  # Whom that user impersonates.
+    _login_meta_names: frozenset[str] = _NO_KEYS  # Which of ACTING_AS and USER_LABEL have a value.
+    # The seconds that the session has left, while an undecided request owes it an extension.
+    due_within_s: float | None = None
+    # The session's public name, as in a list of devices. It opens nothing, and stays the same when
+    # the token is replaced. A logout that keeps the session gives it a new handle, so a handle
+    # never outlives its login. Empty while it is unknown.
+    handle: str = ""
+    # These two uphold the rule "an update of all sessions stays". From each write, the server
+    # leaves out the keys that were updated after `seen_version`, unless that is 0. This object
+    # leaves out `updated_keys`, which are the updated keys that it already knows.
+    seen_version: int = 0
+    updated_keys: frozenset[str] = _NO_KEYS
+    valid_until: float | None = None  # The expiry time from the VALID_UNTIL field.
+    _unconfirmed_id: str | None = None  # The new id of a command whose reply was lost.
+    # The cookie id, if another request had already replaced it when the session was read.
+    _stale_token: str | None = None
+    _reserved_tokens: Mapping[str, str] = {}  # The next token to issue for each user.
+    _version: int = 0  # The session's version after this request's last read or write.
+    _replaced_digests: Sequence[bytes] = ()  # The content of the field REPLACED.
+    _has_newest_field: bool = False  # Whether the session has Node's field NEWEST.
+    _saved: Snapshot = _NOTHING  # The data as this request has last read or written it.
+
+    def detach(self, state: State = NEW) -> None:
+        """Resets this object to have no session. The session on the server is not changed."""
+        for name in vars(self).keys() & _Attachment.__annotations__.keys():
+            delattr(self, name)
+        self.state = state
+
+
+class Record(_Attachment):
     """One request's copy of a stored session. The web framework owns the session dict, and passes
     it to the methods that need it.
 
@@ -39,47 +76,17 @@ class Record:
     activity = ORDINARY  # The framework may change it before `open`, and then with `decide`.
     # The application's keys that the request has saved before it was known to be ordinary.
     early_changes = _NO_KEYS
+    meta: Mapping[str, str] = {}
+    can_send_cookie = True
+    # When set, commands go through this object, so that they still work after another request
+    # renews the token. It is set for sockets, for streams, and once the response headers are sent.
+    socket_access: SocketAccess | None = None
 
     def __init__(self, store: Store, lifetime: Callable[[Data], Lifetime],
                  reads_prolong: bool) -> None:
         self.store = store
-        self.meta: Mapping[str, str] = {}
-        self.can_send_cookie = True
-        # When set, commands go through this object, so that they still work after another request
-        # renews the token. It is set for sockets, for streams, and once the response headers are
-        # sent.
-        self.socket_access: SocketAccess | None = None
         self._lifetime_of = lifetime
         self._reads_prolong = reads_prolong
-        self.detach()
-
-    def detach(self, state: State = NEW) -> None:
-        """Resets this object to have no session. The session on the server is not changed."""
-        self.state = state
-        self.token: str | None = None  # The current id.
-        self.user = ""  # The session's user according to the server.
-        self.acting_as = ""  # Whom that user impersonates.
-        self._login_meta_names = _NO_KEYS  # Which of ACTING_AS and USER_LABEL have a value.
-        # The seconds that the session has left, while an undecided request owes it an extension.
-        self.due_within_s: float | None = None
-        # The session's public name, as in a list of devices. It opens nothing, and stays the same
-        # when the token is replaced. A logout that keeps the session gives it a new handle, so a
-        # handle never outlives its login. Empty while it is unknown.
-        self.handle = ""
-        # These two uphold the rule "an update of all sessions stays". From each write, the server
-        # leaves out the keys that were updated after `seen_version`, unless that is 0. This object
-        # leaves out `updated_keys`, which are the updated keys that it already knows.
-        self.seen_version = 0
-        self.updated_keys = _NO_KEYS
-        self.valid_until: float | None = None  # The expiry time from the VALID_UNTIL field.
-        self._unconfirmed_id: str | None = None  # The new id of a command whose reply was lost.
-        # The cookie id, if another request had already replaced it when the session was read.
-        self._stale_token: str | None = None
-        self._reserved_tokens: dict[str, str] = {}  # The next token to issue for each user.
-        self._version = 0  # The session's version after this request's last read or write.
-        self._replaced_digests: list[bytes] = []  # The content of the field REPLACED.
-        self._has_newest_field = False  # Whether the session has Node's field NEWEST.
-        self._saved = _NOTHING  # The data as this request has last read or written it.
 
     @property
     def shown_user(self) -> str:
@@ -108,15 +115,17 @@ class Record:
         return timeout(self._saved.lifetime)
 
     def has_changed(self, data: Data) -> bool:
-        return self._snapshot(data).fields != self._saved.fields
+        saved = self._saved
+        return bool(self.store.codec.changes(self.store.storable(data), saved.fields,
+                                             saved.fingerprints))
 
     def changes_key(self, key: str, data: Data) -> bool:
         saved = self._saved
         part = {key: data[key]} if key in data else {}
         if not part and key not in saved.fields:
             return False
-        fields, _ = self.store.codec.fields(part, saved.fields, saved.fingerprints)
-        return fields.get(key) != saved.fields.get(key)
+        old = {key: saved.fields[key]} if key in saved.fields else {}
+        return bool(self.store.codec.changes(part, old, saved.fingerprints))
 
     def names_new_user(self, data: Data) -> bool:
         """Whether saving the data would be a login."""
@@ -189,8 +198,9 @@ class Record:
 
     def _snapshot(self, data: Data) -> Snapshot:
         store = self.store
-        fields, fingerprints = store.codec.fields(store.storable(data), self._saved.fields,
-                                                  self._saved.fingerprints)
+        saved = self._saved
+        changes = store.codec.changes(store.storable(data), saved.fields, saved.fingerprints)
+        fields, fingerprints = with_changes(saved.fields, saved.fingerprints, changes)
         return Snapshot(fields, fingerprints, store.user_of(data), self._lifetime_of(data))
 
     # Saving under the same token.
@@ -202,19 +212,19 @@ class Record:
 
         mutated_keys  changed keys that are left out if another request has changed them too
         """
-        assert self.token is not None
-        if self.user and not self._reads_prolong:
-            # Sockets check this only at intervals, and the server stores an integer in 5 bytes.
-            meta = {**(meta or {}), VALID_UNTIL: f"{end_of(new.lifetime) + 0.5:.0f}"}
-        meta_args = paired("META", meta) if meta else []
+        meta_args = self._meta_options(new.lifetime, meta)
         changes = meta_args + self._changes(new, {})
         expected_version = self._version + 1 if changes else self._version
-        old_lifetime = self._saved.lifetime
         idle = self._timeouts(self.user, new.lifetime)
         if mutated_keys:
             version = yield from self._write_unless_changed(new, mutated_keys, *idle, *meta_args)
         else:
             version = yield from self._send_write("SET", *idle, *changes)
+        yield from self._record_merge(new, version, expected_version)
+
+    def _record_merge(self, new: Snapshot, version: int, expected_version: int) -> Plan[None]:
+        assert self.token is not None
+        old_lifetime = self._saved.lifetime
         yield from self._record_write(self.token, self.user, new, version)
         if version != expected_version:
             yield from self._detect_renewal()
@@ -234,9 +244,13 @@ class Record:
             return (yield from self.store.keeping_updates(self.seen_version, self._on, command,
                                                           *args))
         except VersionConflict:
-            if not self.user:
-                with contextlib.suppress(VersionConflict):
-                    return (yield from self._on(command, "IFVER", self._version, *args))
+            pass
+        return (yield from self._write_after_logout(command, *args))
+
+    def _write_after_logout(self, command: str, *args: Arg) -> Plan[Any]:
+        if not self.user:
+            with contextlib.suppress(VersionConflict):
+                return (yield from self._on(command, "IFVER", self._version, *args))
         raise NoSession("NOSESSION the user has logged out meanwhile")
 
     def _write_unless_changed(self, new: Snapshot, keys: Sequence[str], *args: Arg) -> Plan[Any]:
@@ -315,9 +329,21 @@ class Record:
         for key in self.updated_keys:
             changed.pop(key, None)
             removed.discard(key)
-        changed |= private | self._expiry_field(new.lifetime, self._version + 1)
+        return self._field_options(changed | private, removed, new.lifetime)
+
+    def _field_options(self, changed: Fields, removed: Collection[str],
+                       lifetime: Lifetime) -> list[Arg]:
+        if not self._reads_prolong:
+            changed = changed | self._expiry_field(lifetime, self._version + 1)
         args = paired("FIELDS", changed)
         return listed("DEL", removed) + args if removed else args
+
+    def _meta_options(self, lifetime: Lifetime, meta: Mapping[str, str] | None = None) -> list[Arg]:
+        """Builds the option META of a merge."""
+        if self.user and not self._reads_prolong:
+            # Sockets check this only at intervals, and the server stores an integer in 5 bytes.
+            meta = {**(meta or {}), VALID_UNTIL: f"{end_of(lifetime) + 0.5:.0f}"}
+        return paired("META", meta) if meta else []
 
     def _expiry_field(self, lifetime: Lifetime, version: int) -> Fields:
         """Builds the field VALID_UNTIL, for a write that gives the session `version`. _expiry.py

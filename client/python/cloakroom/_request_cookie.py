@@ -19,11 +19,10 @@ from collections.abc import Callable
 from ._errors import Exists, Replaced
 from ._format import RENEWAL_FIELDS, is_superseded
 from ._replies import named
-from ._send import send
 from ._state import ID_SEPARATOR, ids_in
 from ._store import RECENT_S, Store
 from ._tokens import SERVER_TOKENS
-from ._wire import Plan
+from ._wire import Plan, send
 
 
 class CookieUse(enum.Enum):

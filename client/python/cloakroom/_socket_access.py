@@ -5,9 +5,8 @@ from typing import Any
 
 from ._errors import NoSession, Replaced
 from ._replies import Stored, named, stored, text
-from ._send import send
 from ._store import Store
-from ._wire import Arg, Plan
+from ._wire import Arg, Plan, send
 
 _COOKIE_IN_TRANSIT_S = 30
 

@@ -8,7 +8,7 @@ from typing import Any
 from uuid import UUID
 
 from ._activity import ORDINARY, UNDECIDED, Activity
-from ._attempts import FirstAttemptOnly
+from ._attempts import FirstAttemptOnly, Resendable
 from ._clock import monotonic
 from ._codec import Codec, Data, Fields
 from ._errors import Replaced
@@ -16,9 +16,8 @@ from ._format import PRIVATE
 from ._lazy import lazy_data
 from ._redis_py import CLIENT_ERRORS, LOST, NO_PERMISSION
 from ._replies import VALID_UNTIL, Stored, joined, named, stored, text
-from ._send import Command, send
 from ._tokens import SERVER_TOKENS, TokenForm
-from ._wire import Arg, Plan
+from ._wire import Arg, Command, Plan, send
 
 FindUser = str | Callable[[Mapping[str, Any]], object]
 FindEmployee = Callable[[Any], object]  # Turns the value of the impersonator's key into his id.
@@ -92,6 +91,7 @@ class Store:
     secret: Callable[[], str | bytes | None] = _no_secret
     # The private fields that the framework's session object reads and writes with the data.
     adapter_fields: Collection[str] = ()
+    framework_keys: Collection[str] = ()  # The keys that the adapter reads in every request.
     tokens: TokenForm = SERVER_TOKENS
     impersonator: str | None = None  # The key in which the application keeps an impersonator.
     find_employee: FindEmployee | None = None
@@ -108,15 +108,13 @@ class Store:
 
     def read(self, token: str, options: Sequence[Arg], activity: Activity) -> Plan[Stored | None]:
         """Reads a session for a request. Raises Replaced if the token has been replaced."""
-        if activity is UNDECIDED:
-            return self._read(token, ("NOEXTEND", "WITHTTL", *options))
-        return self._read(token, options if activity is ORDINARY else ("NOTOUCH", *options))
-
-    def _read(self, token: str, args: Sequence[Arg]) -> Plan[Stored | None]:
+        args = options
+        if activity is not ORDINARY:
+            args = ("NOEXTEND", "WITHTTL", *args) if activity is UNDECIDED else ("NOTOUCH", *args)
         try:
-            reply = yield from send("SESSION.GET", token, "JOINED", "NOREUSE", *args,
-                                    "NS", self.namespace)
-            return joined(reply, "WITHTTL" in args[:2]) if reply else None
+            reply = yield Resendable(("SESSION.GET", token, "JOINED", "NOREUSE", *args,
+                                      "NS", self.namespace))
+            return joined(reply, activity is UNDECIDED) if reply else None
         except Replaced as replaced:
             # A late request is no thief. But if the token was replaced long ago, read again
             # without NOREUSE, so that the server counts the reuse.
@@ -250,13 +248,24 @@ class Store:
         """Decodes a session's fields. `user` is whom the application may see according to the
         server, and a key that names any other user is dropped. With `may_defer`, the result may
         be a LazyData."""
-        data = lazy_data(self.codec, fields) if may_defer else self.codec.data(fields)
+        codec = self.codec
+        data = lazy_data(codec, fields, self._first_keys) if may_defer else codec.data(fields)
         if self.user_of(data) in ("", user):
             return data
         if not isinstance(self.user, str):
             return {}  # A function finds the user, so any key may be the one that names it.
         del data[self.user]
         return data
+
+    @functools.cached_property
+    def _first_keys(self) -> frozenset[str]:
+        user_key = [self.user] if isinstance(self.user, str) else []
+        return frozenset([*user_key, VALID_UNTIL, *self.adapter_fields, *self.framework_keys])
+
+    @functools.cached_property
+    def reserved_keys(self) -> frozenset[str]:
+        """The keys with which a session's data cannot be saved as they are."""
+        return PRIVATE | {self.impersonator} if self.impersonator else PRIVATE
 
     @functools.cached_property
     def _hidden_fields(self) -> frozenset[str]:

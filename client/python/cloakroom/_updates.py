@@ -14,9 +14,8 @@ from ._errors import Error, VersionConflict
 from ._format import EXPIRES, MAX_AGE, PRIVATE, REPLACED, UNDO, undo_with
 from ._redis_py import NO_PERMISSION
 from ._replies import VALID_UNTIL, Device, named
-from ._send import send
 from ._store import Store, is_profile_of
-from ._wire import Arg, Plan, Sender, listed, paired
+from ._wire import Arg, Plan, Sender, listed, paired, send
 
 _SIGNS_OF_A_STORE = {EXPIRES, MAX_AGE, REPLACED, VALID_UNTIL, "_auth_user_id", "_user_id"}
 _SESSIONS_MAX = 8  # How many session objects are tracked per request.
@@ -25,7 +24,8 @@ _SESSIONS_MAX = 8  # How many session objects are tracked per request.
 class Opened(Protocol):
     """The session object of a framework."""
 
-    _core: RequestSession
+    @property
+    def _core(self) -> RequestSession: ...
 
     @property
     def _client(self) -> Sender: ...

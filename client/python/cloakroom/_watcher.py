@@ -15,9 +15,8 @@ from ._checker import Checker, Reason, Watched, check_command
 from ._devices import DeviceCalls, Devices
 from ._errors import Replaced, log, warn
 from ._replies import text
-from ._send import send
 from ._socket_access import SocketAccess
-from ._wire import Awaiting, Blocking, Plan, Sender, call
+from ._wire import Awaiting, Blocking, Plan, Sender, call, send
 
 OnEnd = Callable[[Reason], object]
 # This pause slows down a client that reconnects immediately with the same cookie.

@@ -14,10 +14,12 @@ import os
 import time
 from collections.abc import Callable, Collection, Coroutine, Generator, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
+
+import redis
 
 from . import _direct
-from ._attempts import Arg as Arg, Attempts, health_of, is_repeatable
+from ._attempts import Arg as Arg, Attempts, Health, Resendable, health_of, is_repeatable
 from ._clock import Age, monotonic
 from ._context import recording_revocation
 from ._errors import BY_CODE, reword, with_remedy
@@ -30,6 +32,7 @@ from ._redis_py import (ERROR_REPLIES, LOST, REUSES_INTERRUPTED_CONNECTIONS, Fai
 P = ParamSpec("P")
 T = TypeVar("T")
 Plan = Generator[Sequence[Arg], Any, T]
+Command = Callable[..., Plan[Any]]  # Sends a command, with any further options as its arguments.
 # The keyless commands, for which RedisCluster needs an explicit target node.
 _FOR_ANY_NODE = ("ID.UUID", "SESSION.ANON", "SESSION.CHECK")
 
@@ -44,6 +47,21 @@ class Client(Protocol):
 # During a test, maps the application's client to one for the test server. Given None, it returns a
 # blocking client.
 redirect: Callable[[Client | None], Client] | None = None
+
+
+def may_have_run(error: Exception) -> bool:
+    """Whether a command that has failed with this error may still have taken effect.
+
+    Only `_issue` asks, and a needless yes only puts a second id into the cookie. So every
+    NOREPLICAS counts, even one that refuses a write beforehand. No login or renewal gets PARTIAL.
+    """
+    return isinstance(error, LOST) or str(error).startswith(("UNCERTAIN", "NOREPLICAS"))
+
+
+def send(*command: Arg, resend: bool = True) -> Plan[Any]:
+    """Sends a command, and returns its reply. `Attempts` repeats it after a failure. Pass
+    `resend=False` for a write that must not run twice, or that is not worth a wait."""
+    return (yield Resendable(command) if resend else command)
 
 
 def option(name: str, value: Arg | None) -> list[Arg]:
@@ -122,6 +140,8 @@ class Awaits:
 
 
 class Sender:
+    _last_health: tuple[Client, Health] | None = None
+
     def __init__(self, client: Client, namespace: str) -> None:
         self._client = client
         self.namespace = namespace
@@ -133,6 +153,12 @@ class Sender:
     @client.setter
     def client(self, client: Client) -> None:
         self._client = client
+
+    def _record_reply(self, client: Client) -> None:
+        last = self._last_health
+        if not last or last[0] is not client:
+            last = self._last_health = client, health_of(client)
+        last[1].record_reply()
 
     def _translated(self, error: Exception, client: Client, command: Sequence[Arg]) -> Exception:
         """Returns the error that the application would get. It holds no token."""
@@ -161,7 +187,7 @@ class Blocking(Sender, Blocks):
 
     def _send(self, command: Sequence[Arg], is_raw: bool = False) -> Any:
         suspend_retries_while_we_repeat()
-        client: Any = self.client
+        client: Any = redirect(self._client) if redirect else self._client
         is_direct = not is_raw and _direct.is_plain(client)
         repeats = not is_raw and is_repeatable(command)
         attempts = None
@@ -173,7 +199,7 @@ class Blocking(Sender, Blocks):
             except Exception as caught:
                 error = self._translated(caught, client, command)
             else:
-                health_of(client).record_reply()
+                self._record_reply(client)
                 return reply
             finally:
                 we_repeat.reset(earlier)
@@ -235,10 +261,12 @@ class Awaiting(Sender, Awaits):
         fix_asyncio_hiredis()
         suspend_retries_while_we_repeat()
         given: Any = redirect(None) if redirect else self._client
-        is_async = is_asyncio(given)
+        is_plain = _direct.is_plain(given)
+        is_async = type(given) is not redis.Redis if is_plain else is_asyncio(given)
         client = client_for_loop(given) if is_async else given
         repeats = not is_raw and is_repeatable(command)
-        is_direct = repeats and is_async and _direct.is_plain(client)
+        is_direct = repeats and is_async and (is_plain if client is given
+                                              else _direct.is_plain(client))
         attempts = None
         while True:
             sent_at, earlier = monotonic(), we_repeat.set(repeats)
@@ -248,7 +276,7 @@ class Awaiting(Sender, Awaits):
             except Exception as caught:
                 error = self._translated(caught, client, command)
             else:
-                health_of(given).record_reply()
+                self._record_reply(given)
                 return reply
             finally:
                 # A task that is destroyed while it waits ends in another context.
@@ -271,7 +299,8 @@ class Awaiting(Sender, Awaits):
                 else:
                     step = plan.send(reply)
         except StopIteration as stop:
-            return cast(T, stop.value)
+            result: T = stop.value
+            return result
 
 
 class call(Generic[P, T]):

@@ -25,6 +25,7 @@ from ._format import EXPIRES, LIFETIME, MAX_AGE, PRIVATE, TWO_WEEKS, converted_l
 from ._history import Label, checked_label, label_of, shortened
 from ._impersonation import Impersonator, checked_impersonator
 from ._lifetimes import LONGEST_S
+from ._ordinary import OrdinaryRequest
 from ._socket_access import SocketAccess
 from ._state import SUPERSEDED, UNKNOWN
 from ._store import FindUser, Store, id_in
@@ -64,7 +65,9 @@ class _Store(Store):
         return self.user_finder.stored_user(fields) if self.user_finder else ""
 
     def data(self, fields: Fields, user: str, may_defer: bool = False) -> Data:
-        return Store.data(self.user_finder or self, fields, user) | {_USER: user}
+        data = Store.data(self.user_finder or self, fields, user)
+        data[_USER] = user
+        return data
 
 
 class _UserFinder(Store):
@@ -75,6 +78,8 @@ class _UserFinder(Store):
             found = data[self.user] if isinstance(self.user, str) else self.user(data)
         except KeyError:
             return ""
+        if type(found) is str:
+            return found
         if isinstance(found, Mapping):
             found = id_in(found)
         if found and isinstance(found, bool | Collection) and not isinstance(found, str):
@@ -146,11 +151,13 @@ class _Sessions:
 
 
 class _Session(DeviceCalls):
+    _core: OrdinaryRequest
+
     def __init__(self, sessions: _Sessions) -> None:
         self.data: dict[str, Any] = {}
         self._sessions = sessions
         self._client = sessions.cloakroom
-        self._core = RequestSession(sessions._store, sessions._lifetime)
+        self._core = OrdinaryRequest(sessions._store, sessions._lifetime)
         self._private: Data = {}  # The private fields with the cookie's lifetime and expiry time.
         self._user_in_stored_data = ""  # Always empty without the option `user`.
         self._extends_cookie = False  # Whether a write has confirmed that the cookie is due.
@@ -434,16 +441,15 @@ class AsyncSession(_Session, Awaits):
     """The async version of `Session`. Concurrent calls run one at a time."""
 
     _client: AsyncCloakroom
-
-    def __init__(self, sessions: "AsyncSessions") -> None:
-        super().__init__(sessions)
-        self._lock = asyncio.Lock()
+    _lock: asyncio.Lock | None = None  # None until the first call.
 
     async def _run(self, plan: Plan[T]) -> T:
+        self._lock = self._lock or asyncio.Lock()
         async with self._lock:
-            # Let a cancelled call clean up before the next one runs.
-            with contextlib.closing(plan):
+            try:
                 return await self._client._run(plan)
+            finally:
+                plan.close()  # Let a cancelled call clean up before the next one runs.
 
 
 class Sessions(_Sessions):

@@ -12,12 +12,12 @@ Headers = list[tuple[str, str]]
 
 
 def header(scope: Scope, name: bytes) -> str:
-    return "; ".join(value.decode("latin-1") for key, value in scope["headers"] if key == name)
+    return b"; ".join([value for key, value in scope["headers"] if key == name]).decode("latin-1")
 
 
 def cookies_of(scope: Scope) -> dict[str, str]:
     """Parses the cookies. If a name repeats, the last one wins, as in Starlette and Django."""
-    pairs = (each.partition("=") for each in header(scope, b"cookie").split(";"))
+    pairs = [each.partition("=") for each in header(scope, b"cookie").split(";")]
     return {key.strip(): value.strip() for key, _, value in pairs}
 
 

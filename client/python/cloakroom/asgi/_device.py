@@ -17,7 +17,9 @@ async def _run(sender: Sender, plan: Plan[T]) -> T:
 
 
 def header_finder(scope: Scope) -> Callable[[str], str]:
-    return lambda name: header(scope, name.encode())
+    """The result does not refer to the scope, which would put the session in a reference cycle."""
+    request = {"headers": scope["headers"]}
+    return lambda name: header(request, name.encode())
 
 
 def _has_no_body(scope: Scope) -> bool:

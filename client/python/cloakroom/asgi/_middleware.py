@@ -24,7 +24,7 @@ from . import _refusals
 from ._cookie import CookieFormat, Headers, cookies_of, decoded, encoded, form_of, header
 from ._device import answer_proof, contents, header_finder, respond, with_device_headers
 from ._session import LOGIN_KEY, Session
-from ._sockets import App, Message, Receive, Scope, Send, watch_session
+from ._sockets import SOCKET, App, Message, Receive, Scope, Send, watch_session
 
 
 def _device(scope: Scope) -> Mapping[str, str]:
@@ -168,7 +168,9 @@ class SessionMiddleware:
         finally:
             session._core.can_send_cookie = False
             await session._extend()
-        await session._finish()  # Save changes made by a stream, a background task or a WebSocket.
+        # Save changes made by a stream, a background task or a WebSocket.
+        if before_headers or session._has_unsaved_changes():
+            await session._finish()
 
     async def _refuse(self, refusal: Exception, scope: Scope, session: Session, receive: Receive,
                       send: Send) -> bool:
@@ -223,12 +225,13 @@ class SessionMiddleware:
             session._core.activity = UNDECIDED
         session._begin(cookie, session._core.meta, form=form_of(scope),
                        can_set_cookie=scope["type"] == "http")
-        if cookie:
-            await session._run(session._read(cookie))
+        if cookie:  # No lock is needed, because the application does not have the session yet.
+            session._set_data(await session._client._run(session._core.open(cookie)))
         if session._core.activity is UNDECIDED:
             session._await_endpoint(scope)
         scope["session"] = session
-        await watch_session(scope)
+        if SOCKET in scope:
+            await watch_session(scope)
 
     def _with_id(self, scope: Scope, session: Session, headers: Headers) -> Headers:
         """Adds the session's cookie or bearer token, if the client needs one."""
@@ -241,8 +244,14 @@ class SessionMiddleware:
 
     async def _commit(self, scope: Scope, session: Session, start: Message) -> Message:
         """Saves the session, and adds its headers to the message that starts the response."""
-        headers = decoded(start)
         inner = scope.get("session")  # A mounted application may have replaced it with its own.
+        start = {**start, "headers": list(start.get("headers", ()))}
+        sets_cookie = b"set-cookie" in [name.lower() for name, _ in start["headers"]]
+        if not sets_cookie and await session._save_ordinary():
+            if session.accessed:
+                start["headers"].append((b"vary", self._id_headers.encode()))
+            return start
+        headers = decoded(start)
         if not isinstance(inner, Session) or inner._client.namespace != session._client.namespace:
             headers = self._cookie.rename_inner(headers)
         elif inner is session and self._cookie.is_deleted_by(headers):

@@ -29,13 +29,23 @@ class Session(AsyncSession, WatchesImpersonator, dict[str, Any]):
 
     def __init__(self, sessions: AsyncSessions) -> None:
         super().__init__(sessions)
-        self.data = self
         self.accessed = False
         self._cleared = False  # Whether `clear` has logged out, and that is not stored yet.
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Copies and pickles of a session contain only its data."""
         return dict, (dict(self),)
+
+    @property
+    def data(self) -> Data:
+        """The session itself. An attribute would be a reference cycle, which frees it late."""
+        return self
+
+    @data.setter
+    def data(self, data: Data) -> None:
+        if data is not self:
+            super().clear()
+            self.update(data)
 
     @property
     def user(self) -> str | None:
@@ -169,10 +179,33 @@ class Session(AsyncSession, WatchesImpersonator, dict[str, Any]):
         renew = functools.partial(core.renew, has_grace=has_grace, has_login_in_data=has_login)
         return self._replace_id(renew, core.shown_user, self._private)
 
+    async def _save_ordinary(self) -> bool:
+        """Saves an ordinary request, whose response needs no cookie. Returns False for any other,
+        which is left to `_finish`. So is a request that has called a method of the session."""
+        core = self._core
+        self._decide()
+        if self._lock or self._cleared or self._device:
+            return False
+        if core.token and (self._sessions._user_in(self) != self._user_in_stored_data
+                           or self._is_cookie_due(self._with_new_expiry(self._private))):
+            return False
+        changes = core.ordinary_changes(self, core.user)
+        if changes is None or (LOGIN_KEY in changes and self._uses_login_key()):
+            return False
+        if changes:
+            try:
+                # Only the private fields matter for the lifetime.
+                await super()._run(core.save_changes(changes, self._private))
+            except NoSession:  # The rule "what has ended stays ended".
+                self._set_data(core.stored())
+                warn_of_dropped_save()
+        core.end_headers()
+        return True
+
     def _has_unsaved_changes(self) -> bool:
         """Usually false for a request without a session, and once the response has begun."""
         core = self._core
-        if self._cleared or core.has_assigned_impersonator or self._lock.locked():
+        if self._cleared or core.has_assigned_impersonator or (self._lock and self._lock.locked()):
             return True
         return core.has_changed(self._data_with(self._private)) if core.token else bool(self)
 

@@ -23,7 +23,7 @@ from . import _accounts, _passive  # noqa: F401
 from ._passwords import keep_later_hash
 from ._requests import add_headers, header_finder, response_with
 from ._session import SessionStore
-from ._settings import option
+from ._settings import has_request_options, option
 
 
 class SessionMiddleware(middleware.SessionMiddleware):  # type: ignore[misc]
@@ -95,19 +95,21 @@ def _process_request(self: Any, request: Any) -> Any:
     session = request.session
     if not isinstance(session, SessionStore):
         return None
-    session._apply_client_options(request)
-    if session.is_bearer:  # No other site can make a browser send such a request.
-        request._dont_enforce_csrf_checks = True
-    session._core.request_cookie = session._cookie
-    session._core.form = request.method, request.path
-    session._core.find_header = header_finder(request)
+    if has_request_options():
+        session._apply_client_options(request)
+        if session.is_bearer:  # No other site can make a browser send such a request.
+            request._dont_enforce_csrf_checks = True
+    core = session._core
+    core.request_cookie = session._cookie
+    core.form = request.method, request.path
+    core.find_header = header_finder(request)
     has_own_save = type(self).process_response is not _process_response
     _passive.begin(session, request, has_own_save and settings.SESSION_SAVE_EVERY_REQUEST)
     device = session._device
     if not device or not device.is_proof(request.method, request.path_info, header_finder(request)):
         return None
     session._session_key = None
-    session._core.is_skipped = True
+    core.is_skipped = True
     query = request.META.get("QUERY_STRING", "")
     response = response_with(session._client._run(device.answer(request.headers.get, query)))
     # Keep Django from logging 403 and 503, which are normal in the binding protocol.
@@ -190,13 +192,26 @@ def _finish_session(layer: Any, session: SessionStore, request: Any, response: A
     return response
 
 
+def _only_reads(session: SessionStore, request: Any, response: Any) -> bool:
+    """Whether this is an ordinary request for which Django's middleware saves nothing, and neither
+    sets nor deletes the cookie."""
+    saves = session.modified or settings.SESSION_SAVE_EVERY_REQUEST or session._new_password
+    has_unused_cookie = not session._core.token and settings.SESSION_COOKIE_NAME in request.COOKIES
+    if saves or has_unused_cookie or response.status_code >= 500:
+        return False
+    return session._core.is_ordinary and not has_request_options()
+
+
 def _process_response(self: Any, request: Any, response: Any) -> Any:
     session = getattr(request, "session", None)
     if not isinstance(session, SessionStore) or not isinstance(response, HttpResponseBase):
         return _django_process_response(self, request, response)
     if session._core.is_skipped:
         return response
-    response = _finish_session(self, session, request, response)
+    if _only_reads(session, request, response):
+        response = _django_process_response(self, request, response)
+    else:
+        response = _finish_session(self, session, request, response)
     if response.streaming:
         session._core.end_headers()
     # Tests often run this middleware without a view, only to give their request a session.

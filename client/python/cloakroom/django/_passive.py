@@ -21,7 +21,7 @@ from .._context import shared
 from .._errors import log
 from ._old import storable
 from ._session import SessionStore
-from ._settings import option
+from ._settings import has_request_options, option
 from ._visit import RequestState
 
 View = TypeVar("View", bound=Callable[..., Any])
@@ -84,7 +84,7 @@ def begin(session: SessionStore, request: Any, may_skip_save: bool) -> None:
                    which with Django's own engines then extends nothing
     """
     core = session._core
-    is_passive = option("PASSIVE")
+    is_passive = has_request_options() and option("PASSIVE")
     if is_passive and is_passive(request):
         core.activity = PASSIVE
     elif isinstance(core.context, RequestState):

@@ -25,6 +25,7 @@ from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLim
 from .._history import PASSWORD_CHANGED, REPLACED_BY_LOGIN
 from .._impersonation import WatchesImpersonator
 from .._lifetimes import Lifetime
+from .._ordinary import OrdinaryRequest
 from .._state import SUPERSEDED
 from .._timer import extend_in_time
 from .._updates import register_session
@@ -59,6 +60,7 @@ class NewPassword(NamedTuple):
 
 
 class SessionStore(Devices, WatchesImpersonator, Logins):
+    _core: OrdinaryRequest
     _new_password: NewPassword | None = None
     _async_caller = ""  # The `auth_caller` of an async method, while it runs in a thread.
 
@@ -168,17 +170,18 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
         self.save()
 
     def save(self, must_create: bool = False) -> None:
-        self._get_session(no_load=must_create)
+        data = self._get_session(no_load=must_create)
         if must_create:
             if self.exists(self._session_key):
                 raise CreateError
             return self.create()
         if self._deleted and self._deleted == self._session_key:
             raise UpdateError
-        self._complete_cycle()
-        force = not self._take_fresh_login()
         try:
-            self._write_django_session(functools.partial(self._core.commit, force=force))
+            if not self._save_ordinary(storable(data)):
+                self._complete_cycle()
+                force = not self._take_fresh_login()
+                self._write_django_session(functools.partial(self._core.commit, force=force))
         except NoSession as error:
             # Another request has logged out meanwhile, and nothing was stored. As with its own
             # engines, Django's middleware raises SessionInterrupted, which becomes status 400.
@@ -187,6 +190,17 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
         # middleware from overwriting the browser's new cookie. _hooks.py then drops the error.
         if self._core.state is SUPERSEDED:
             raise UpdateError
+
+    def _save_ordinary(self, data: Data) -> bool:
+        """Saves the changes of an ordinary request. Returns False for any other request, and for a
+        save that only extends the session. Both are left to the long path."""
+        core = self._core
+        if self._session_key != core.token or self._visitors_data is not None:
+            return False
+        changes = core.ordinary_changes(data)
+        if changes:
+            self._client._run(core.save_changes(changes, data))
+        return bool(changes)
 
     def delete(self, session_key: str | None = None) -> None:
         if session_key is None and self._core.guest_cookie:
@@ -313,14 +327,14 @@ class SessionStore(Devices, WatchesImpersonator, Logins):
     aended_devices = _async(Devices.ended_devices)
     awhy_ended = _async(Devices.why_ended)
 
-    def _new_core(self) -> RequestSession:
+    def _new_core(self) -> OrdinaryRequest:
         _, store, take_over = configured()
         # Prefer a plain function: a bound method would put each session in a reference cycle.
         is_usual = (self.get_expiry_age.__module__ == self.get_session_cookie_age.__module__
                     == SessionBase.__module__)
-        return RequestSession(store, usual_lifetime if is_usual else self._own_lifetime,
-                              reads_prolong=settings.SESSION_SAVE_EVERY_REQUEST,
-                              take_over=take_over, context=shared() or Context())
+        return OrdinaryRequest(store, usual_lifetime if is_usual else self._own_lifetime,
+                               reads_prolong=settings.SESSION_SAVE_EVERY_REQUEST,
+                               take_over=take_over, context=shared() or Context())
 
     def _record_meta(self, request: Any) -> None:
         self._core.meta = meta_of(request)

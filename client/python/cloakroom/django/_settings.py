@@ -158,8 +158,8 @@ def _store(codec: Codec) -> Store:
     except (TypeError, ValueError) as error:
         raise ImproperlyConfigured(f"In CLOAKROOM, {error}") from None
     return Store(option("NAMESPACE"), option("USER"), codec, _secret_key, tokens=_KEYS,
-                 impersonator=key, find_employee=find_employee, plugin_keys=[_HIJACK_KEY],
-                 label=_label)
+                 framework_keys=_RESERVED, impersonator=key, find_employee=find_employee,
+                 plugin_keys=[_HIJACK_KEY], label=_label)
 
 
 @functools.cache
@@ -190,6 +190,13 @@ def device_settings() -> DeviceOptions | None:
         raise ImproperlyConfigured(f"CLOAKROOM: {error}") from None
 
 
+@functools.cache
+def has_request_options() -> bool:
+    """Whether any option makes the engine look at a request's headers before it reads the session,
+    or add some to the response."""
+    return bool(option("BEARER") or option("PASSIVE") or device_settings())
+
+
 def cloakroom() -> Cloakroom:
     """Returns a typed client for the connection and namespace in Django's settings."""
     return configured()[0]
@@ -199,6 +206,7 @@ def _reconfigure(setting: str, **_: Any) -> None:
     if setting in ("CLOAKROOM", "CACHES", "SESSION_CACHE_ALIAS", "SESSION_SERIALIZER"):
         configured.cache_clear()
     device_settings.cache_clear()
+    has_request_options.cache_clear()
 
 
 checks.register(_check_namespace)

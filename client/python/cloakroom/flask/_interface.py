@@ -15,13 +15,13 @@ from .._bearer import checked, with_token
 from .._binding import GUEST, DeviceCheck, DeviceOptions, device_options
 from .._calls import Cloakroom
 from .._cookies import made_private, needs_secure
-from .._core import RequestSession
 from .._devices import device_meta
 from .._errors import REFUSED_LOGINS, NoSession, RefreshPending, warn_of_dropped_save
 from .._format import EXPIRES
 from .._history import Label, checked_label
 from .._impersonation import Impersonator, checked_impersonator
 from .._migration import TakeOver, check_not_removed, take_over_options
+from .._ordinary import OrdinaryRequest
 from .._presented import PresentedTokens
 from .._socket_access import SocketAccess
 from .._state import SUPERSEDED, UNKNOWN
@@ -112,7 +112,8 @@ class CloakroomInterface(SessionInterface):
         self._switched_at, self._keep_old = take_over_options(take_over)
         key, find_employee = checked_impersonator(impersonator, [user, *_RESERVED])
         self._store = Store(namespace, user, codec(serializer), _secret_key, [EXPIRES],
-                            impersonator=key, find_employee=find_employee,
+                            framework_keys=[*_RESERVED, "_fresh"], impersonator=key,
+                            find_employee=find_employee,
                             label=functools.partial(label_in, checked_label(label)))
         self.cloakroom._rules = Rules(self._store, _RESERVED, reads_prolong=_reads_prolong)
         self._device_options = device_options(bind_to_device, record_addresses)
@@ -146,13 +147,13 @@ class CloakroomInterface(SessionInterface):
             session.accessed = False
         return session
 
-    def _new_core(self, app: Flask, request: Request) -> RequestSession:
+    def _new_core(self, app: Flask, request: Request) -> OrdinaryRequest:
         take_over = None
         if self._switched_at:
             old = FlaskSessionKeys(self.cloakroom.client, app.config)
             take_over = TakeOver(old, self._switched_at, self._keep_old)
-        core = RequestSession(self._store, functools.partial(lifetime, app), take_over=take_over,
-                              reads_prolong=app.config["SESSION_REFRESH_EACH_REQUEST"])
+        core = OrdinaryRequest(self._store, functools.partial(lifetime, app), take_over=take_over,
+                               reads_prolong=app.config["SESSION_REFRESH_EACH_REQUEST"])
         core.meta = self._meta(request)
         core.activity = self._activity(request)
         return core
@@ -162,7 +163,7 @@ class CloakroomInterface(SessionInterface):
             return PASSIVE
         return UNDECIDED if _activity.has_passive_views or self._may_skip_save else ORDINARY
 
-    def _read_session(self, app: Flask, request: Request, core: RequestSession,
+    def _read_session(self, app: Flask, request: Request, core: OrdinaryRequest,
                       cookie: str | None) -> CloakroomSession:
         cookie = core.presented_id(cookie)
         is_device_proof = ANSWER in request.environ
@@ -219,16 +220,20 @@ class CloakroomInterface(SessionInterface):
         core = session._core
         if core.activity is UNDECIDED:
             core.decide(PASSIVE if self._declines_extension(app, session) else ORDINARY)
+        if not session._save_ordinary():
+            self._save_and_send_id(app, session, response)
+        core.end_headers()
+
+    def _save_and_send_id(self, app: Flask, session: CloakroomSession, response: Response) -> None:
         try:
             if not session._stays_passive():
                 self._save(app, session)
         except REFUSED_LOGINS as refusal:
-            if core.socket_access or not has_request_context():
+            if session._core.socket_access or not has_request_context():
                 raise
             replace_page(app, response, refusal)
         finally:  # Even after an error, the id may have changed, or be unknown after a lost reply.
             self._send_id(app, session, response)
-        core.end_headers()
 
     def _save(self, app: Flask, session: CloakroomSession) -> None:
         core = session._core
@@ -264,7 +269,7 @@ class CloakroomInterface(SessionInterface):
             self._send_cookies(app, session, response)
 
     def _check_device(self, app: Flask, request: Request,
-                      core: RequestSession, options: DeviceOptions) -> DeviceCheck:
+                      core: OrdinaryRequest, options: DeviceOptions) -> DeviceCheck:
         options = options.for_session_cookie(self.get_cookie_name(app), self._flags(app))
         device = DeviceCheck(options, core, request.cookies, request.headers.get,
                              request.script_root)

@@ -28,9 +28,15 @@ def codec(serializer: Any) -> Codec:
     if type(serializer) is not TaggedJSONSerializer:
         return general
     decoder = json.JSONDecoder(object_hook=serializer.untag)
+    flasks_tags = [tag for tag in serializer.order if type(tag).__module__ == "flask.json.tag"]
+
+    def is_plain() -> bool:
+        """Whether the application has neither tags nor a provider of its own. They may change any
+        value, and may need its context, which ends too early for lazy decoding."""
+        return serializer.order == flasks_tags and _has_default_provider()
 
     def dumps(value: Any) -> Any:
-        if type(value) in _SCALARS and serializer.tag(value) is value and _has_default_provider():
+        if type(value) in _SCALARS and is_plain():
             # For a float, such as a timestamp, json.dumps sets up an encoder only to call repr.
             is_number = type(value) is float and math.isfinite(value)
             return repr(value) if is_number else json.dumps(value)
@@ -39,8 +45,4 @@ def codec(serializer: Any) -> Codec:
     def loads_array(text: str) -> Any:
         return decoder.raw_decode(text)[0] if _has_default_provider() else serializer.loads(text)
 
-    def is_lazy() -> bool:
-        """The application's own tags and provider may need its context, which ends too early."""
-        return len(serializer.order) == len(serializer.default_tags) and _has_default_provider()
-
-    return Codec(dumps, general.loads, loads_array, is_lazy=is_lazy)
+    return Codec(dumps, general.loads, loads_array, is_lazy=is_plain)

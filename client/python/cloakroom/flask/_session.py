@@ -13,17 +13,19 @@ from .._activity import PASSIVE
 from .._calls import Cloakroom
 from .._codec import Data
 from .._cookies import BROWSER_AGE_MAX_S, is_shared
-from .._core import RequestSession
 from .._devices import Devices
-from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch
+from .._errors import (Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch,
+                       warn_of_dropped_save)
 from .._format import EXPIRES
 from .._impersonation import WatchesImpersonator
 from .._lazy import LazyData, lazy_copy, raw_items
+from .._ordinary import OrdinaryRequest
 from .._state import ENDED, NEW
 from .._updates import register_session
 from .._wire import Plan
 
 REMEMBER = "_remember_seconds"  # Flask-Login's key for the "remember me" duration.
+_FLAGS = frozenset({"_remember", "_fresh"})  # Flask-Login sets them on read-only pages too.
 _REFUSALS = SessionLimit, Blocked, Revoked, CookieNotSendable, UserMismatch
 
 
@@ -44,17 +46,20 @@ class LoginState(Protocol):
 
     def store_login(self) -> None: ...
 
+    def new_fresh_cookie(self) -> str | None: ...
+
 
 class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession, LazyData):
     """The type of `flask.session` when CloakroomInterface is in use."""
 
+    _core: OrdinaryRequest
     # When the user's credentials were read (`User.at`). The login then raises Revoked if the user
     # has been deleted or logged out everywhere since.
     auth_at: int | None = None
     _remember_me: LoginState | None = None  # Set if the application uses Flask-Login.
     _response: Response | None = None  # The response, once the view has returned it.
 
-    def __init__(self, app: Flask, request: Request, client: Cloakroom, core: RequestSession,
+    def __init__(self, app: Flask, request: Request, client: Cloakroom, core: OrdinaryRequest,
                  cookie: str | None) -> None:
         self._app = app
         self._request = request
@@ -150,6 +155,30 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession, LazyDa
         value = self._client._run(self._core.increment(key, by))
         self[key] = value
         return value
+
+    def _save_ordinary(self) -> bool:
+        """Saves an ordinary request, whose response needs no cookie. Returns False for any other,
+        which is left to the long path."""
+        core = self._opened()
+        if not core.is_ordinary or self._device or self._expires != self._sent_expires:
+            return False
+        if core.token and self._next_expiry(new_cookie=False) != self._expires:
+            return False
+        if self._remember_me and self._remember_me.new_fresh_cookie():
+            return False
+        # Without the flags that `_data` leaves out, the session needs no copy.
+        stores_all = (not self._remember_me and dict.keys(self).isdisjoint(_FLAGS)
+                      and dict.get(self, "_permanent", True))
+        data = self if stores_all else self._data()
+        changes = core.ordinary_changes(data)
+        if changes:
+            try:
+                self._client._run(core.save_changes(changes, data, self._is_unassigned))
+            except NoSession:  # The rule "what has ended stays ended".
+                warn_of_dropped_save()
+            return True
+        only_extends = self.modified and not self._app.config["SESSION_REFRESH_EACH_REQUEST"]
+        return changes is not None and not only_extends
 
     def _is_unassigned(self, key: str) -> bool:
         return key in self._loaded and dict.get(self, key) is self._loaded[key]
@@ -266,9 +295,9 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession, LazyDa
     def _needs_extension(self, gain_s: float) -> bool:
         """Whether a hundredth of the cookie's lifetime has passed, and it may be sent again."""
         app = self._app
-        if self._core.socket_access or not app.session_interface.should_set_cookie(app, self):
+        if abs(gain_s) <= 1 + min(self._core.lifetime_s(), BROWSER_AGE_MAX_S) / 100:
             return False
-        if abs(gain_s) <= 1 + min(lifetime(app, self), BROWSER_AGE_MAX_S) / 100:
+        if self._core.socket_access or not app.session_interface.should_set_cookie(app, self):
             return False
         # The rule "shared caches get no cookie".
         return not (self._response and is_shared(self._response.headers.items()))
@@ -279,7 +308,7 @@ class CloakroomSession(Devices, WatchesImpersonator, SecureCookieSession, LazyDa
         if self._remember_me:
             self._remember_me.adjust_flags()
 
-    def _opened(self) -> RequestSession:
+    def _opened(self) -> OrdinaryRequest:
         self.accessed = True
         # Flask-SocketIO adds `sid` and `namespace` after the session is opened, with any transport.
         if {"sid", "namespace"} <= vars(self._request).keys():
