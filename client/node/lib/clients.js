@@ -55,7 +55,7 @@ const promising = (client) => (client.options?.legacyMode ? client.v4 : client);
 function sendAtMostOnce(client, command, isStale) {
   const { toWritable, reject: fail } = command;
   let mayWrite = true;
-  command.toWritable = (/** @type {unknown} */ socket) => {
+  const writeOnce = (/** @type {unknown} */ socket) => {
     if (!mayWrite || isStale()) {
       fail(new Error(`the connection closed before the reply to ${command.name}`));
       return '*1\r\n$4\r\nPING\r\n';
@@ -63,13 +63,15 @@ function sendAtMostOnce(client, command, isStale) {
     mayWrite = false;
     return toWritable.call(command, socket);
   };
+  command.toWritable = writeOnce;
   const reply = client.sendCommand(command);
   // An ioredis cluster client follows redirects in the command's `reject` callback.
   const { reject } = command;
-  command.reject = (/** @type {Error} */ error) => {
+  const allowRedirect = (/** @type {Error} */ error) => {
     if (isErrorReply(error)) mayWrite = true;
     reject.call(command, error);
   };
+  command.reject = allowRedirect;
   return reply.finally(() => { mayWrite = false; });
 }
 

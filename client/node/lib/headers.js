@@ -73,7 +73,7 @@ const headersOf = (res) => ({
  */
 function addAtWriteHead(res, headers) {
   const { writeHead } = res;
-  res.writeHead = (/** @type {any[]} */ ...args) => {
+  const addAndWrite = (/** @type {any[]} */ ...args) => {
     const added = headers();
     // Headers that are passed to `writeHead` would overwrite the added ones, so set them first.
     if (added.length && typeof args.at(-1) === 'object') {
@@ -87,6 +87,7 @@ function addAtWriteHead(res, headers) {
     if (added.length) makePrivate(headersOf(res));
     return writeHead.apply(res, /** @type {any} */ (args));
   };
+  res.writeHead = addAndWrite;
 }
 
 /** Whether a request comes from an EventSource, which reconnects by itself.

@@ -4,6 +4,8 @@
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { inspect } = require('node:util');
+const { setFlagsFromString } = require('node:v8');
+const { runInNewContext } = require('node:vm');
 const { DropInStore } = require('cloakroom-session');
 const { Sessions } = require('cloakroom-session/core');
 const { MemoryStore } = require('express-session');
@@ -152,4 +154,27 @@ test("new ids differ, and hash to their user's slot", () => {
   const users = Array.from({ length: 1000 }, (_, number) => `user ${number}`);
   for (const name of users) assert.equal(slotOf(newId(name)), slotOf(name));
   assert.equal(new Set(users.map(() => newId())).size, users.length);
+});
+
+// lib/SOURCE.md lists what makes a request survive. Its garbage then costs more than its session.
+test("Fastify's requests do not survive the collection of young objects", async (t) => {
+  const app = require('fastify')();
+  t.after(() => app.close());
+  app.register(require('cloakroom-session/fastify'),
+    { client: await connect(t), namespace: 'shop' });
+  const [count, bytes] = [200, 120000];
+  app.get('/', async (request) => {
+    request.raw.ballast = new Array(bytes / 8).fill(0);
+    request.session.count = (request.session.count ?? 0) + 1;
+    return '';
+  });
+  const url = await app.listen({ host: '127.0.0.1', port: 0 });
+  const cookie = (await fetch(url)).headers.get('set-cookie').split(';')[0];
+  setFlagsFromString('--expose-gc');
+  const gc = runInNewContext('gc');
+  gc();
+  const before = process.memoryUsage().heapUsed;
+  for (let i = 0; i < count; i++) await (await fetch(url, { headers: { cookie } })).text();
+  gc({ type: 'minor' });
+  assert.ok(process.memoryUsage().heapUsed - before < count * bytes / 2);
 });

@@ -13,7 +13,7 @@ const { LIFETIME, PYTHON_LIFETIME, nextUndo, tagOf } = require('./fields');
 const { ACTING_AS, LABEL, RECONNECT, ifChanged, metaOption } = require('./meta');
 const { revokedAt } = require('./scope');
 const { State, liveState } = require('./state');
-const { fitLifetime, gainedSeconds, timeoutOptions } = require('./timeouts');
+const { fitLifetime, gainedSeconds, mayChangeLifetime, timeoutOptions } = require('./timeouts');
 const { Write } = require('./write');
 
 /** @import { Arg } from '../link' */
@@ -48,13 +48,16 @@ function undoForOldIds({ graceUntil }, base, changed, tag) {
 /**
  * Stores the changed keys under the same id. Fails with NOSESSION if the session has ended.
  * @param {Session} session
- * @param {string[]} alsoHidden unchanged fields whose present values older ids must keep seeing
+ * @param {object} details
+ * @param {import('./fields').Changes} [details.changes] as for `Write`
+ * @param {string[]} [details.alsoHidden] unchanged fields whose present values older ids must keep
+ *   seeing
  */
-async function saveChanges(session, alsoHidden = []) {
+async function saveChanges(session, { changes, alsoHidden = [] } = {}) {
   const { id, user, handle, unconfirmedId, readAt } = session.stored;
-  const write = new Write(session, user);
-  const gained = gainedSeconds(session);
-  const label = await labelIfMissing(session);
+  const write = new Write(session, user, changes);
+  const gained = changes && !mayChangeLifetime(changes) ? 0 : gainedSeconds(session);
+  const label = session.lacksMeta ? await labelIfMissing(session) : undefined;
   const options = [
     ...timeoutOptions(session, user, { keepsIdle: gained === 0 }),
     ...metaOption(deviceMetaIfMissing(session), { [LABEL]: label }),

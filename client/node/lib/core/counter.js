@@ -29,7 +29,7 @@ async function incrementStored(session, key, by) {
   if (session.graceUntil) {
     // This request has renewed the id. First record the present value for the old id.
     session.data = session.storedData();
-    await saveChanges(session, [key]);
+    await saveChanges(session, { alsoHidden: [key] });
   }
   const total = await session.send('INCR', [key, by]).catch((error) => failWrite(session, error));
   // No other request knows the id of a new anonymous session, so none can have renewed it. A check

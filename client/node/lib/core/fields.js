@@ -84,23 +84,38 @@ function encode(data, stored) {
 }
 
 /**
- * Returns the keys in which data differ from the stored fields.
+ * Returns the changes that turn the stored fields into the data.
  * @param {Data} data @param {Fields} stored @param {string} [ignored] a key to leave out
  */
-function changedKeys(data, stored, ignored = undefined) {
-  const changed = [];
+function changesIn(data, stored, ignored = undefined) {
+  /** @type {Changes} */
+  const changes = new Map();
   let found = 0;
   for (const name of Object.keys(data)) {
     const old = stored.get(name);
     if (old !== undefined) found++;
-    if (name !== ignored && encodeKey(data, name, old) !== old) changed.push(name);
+    const json = name === ignored ? old : encodeKey(data, name, old);
+    if (json !== old) changes.set(name, json);
   }
-  if (found === stored.size) return changed;
+  if (found === stored.size) return changes;
   for (const name of stored.keys()) {
     const isKept = name === ignored || Object.prototype.propertyIsEnumerable.call(data, name);
-    if (!isKept) changed.push(name);
+    if (!isKept) changes.set(name, undefined);
   }
-  return changed;
+  return changes;
+}
+
+/** Returns the keys of `changesIn`. @param {Parameters<typeof changesIn>} args */
+const changedKeys = (...args) => [...changesIn(...args).keys()];
+
+/** Makes the changes in decoded data, and returns those. @param {Data} data
+ * @param {Changes} changes */
+function applyChanges(data, changes) {
+  for (const [name, json] of changes) {
+    if (json === undefined) delete data[name];
+    else assignJson(data, name, json);
+  }
+  return data;
 }
 
 /**
@@ -243,9 +258,14 @@ function viewOf(found, id, isFollowed, lifetimeIn) {
 
 /** @param {Fields} from @param {Fields} to */
 function changedNames(from, to) {
+  /** @type {string[]} */
   const names = [];
-  for (const [name, json] of from) if (json !== to.get(name)) names.push(name);
-  for (const name of to.keys()) if (!from.has(name)) names.push(name);
+  from.forEach((json, name) => {
+    if (json !== to.get(name)) names.push(name);
+  });
+  to.forEach((_, name) => {
+    if (!from.has(name)) names.push(name);
+  });
   return names;
 }
 
@@ -255,7 +275,9 @@ function changedNames(from, to) {
  * @param {Map<string, T | undefined>} changes
  */
 function withChanges(fields, changes) {
-  const changed = new Map(fields);
+  /** @type {Map<string, T>} */
+  const changed = new Map();
+  fields.forEach((value, name) => changed.set(name, value)); // Faster than `new Map(fields)`.
   for (const [name, value] of changes) {
     if (value === undefined) changed.delete(name);
     else changed.set(name, value);
@@ -317,8 +339,8 @@ function changeOptions(changes) {
 }
 
 module.exports = {
-  LIFETIME, MARKS, NEWEST, PRIVATE, PYTHON_LIFETIME, UNDO, WHOLE, beginsWith, changeOptions,
-  changedKeys, changedNames, decode, encode, fieldsOf, hasTag, hiddenFields, isShutOut,
-  isSuperseded, liveUndo, nextUndo, parseFull, parseJoined, splitJoined, tagOf, undoWith, viewOf,
-  withChanges,
+  LIFETIME, MARKS, NEWEST, PRIVATE, PYTHON_LIFETIME, UNDO, WHOLE, applyChanges, beginsWith,
+  changeOptions, changedKeys, changedNames, changesIn, decode, encode, fieldsOf, hasTag,
+  hiddenFields, isShutOut, isSuperseded, liveUndo, nextUndo, parseFull, parseJoined, splitJoined,
+  tagOf, undoWith, viewOf, withChanges,
 };

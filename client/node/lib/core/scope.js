@@ -83,8 +83,10 @@ function trackRequests() {
     const { emit } = request;
     context.enterWith(scope);
     // `enterWith` does not reach the events of the request's body.
-    request.emit = (/** @type {unknown[]} */ ...args) => (
+    // A literal in the assignment would keep the request from dying young: see SOURCE.md.
+    const emitInScope = (/** @type {unknown[]} */ ...args) => (
       runIn(currentScope() ?? scope, () => emit.apply(request, args)));
+    request.emit = emitInScope;
   });
 }
 

@@ -10,7 +10,7 @@ const { saveChanges } = require('./changes');
 const { ConcurrentChanges } = require('./concurrent-changes');
 const { increment } = require('./counter');
 const { create } = require('./create');
-const { changedKeys, decode, encode, withChanges } = require('./fields');
+const { changedKeys, changesIn, decode, encode, withChanges } = require('./fields');
 const { shownUserOf } = require('./impersonator');
 const { logIn, logInDevice } = require('./login');
 const { checkLoginMarker } = require('./login-marker');
@@ -301,12 +301,20 @@ class Session {
    */
   async commit(id) {
     if (!this.id) return this.#startAnonymousSession(id);
-    if (!this.lacksMeta && !this.changedKeys(this.data).length) return;
+    const changes = changesIn(this.data, this.stored.fields);
+    if (changes.size || this.lacksMeta) await this.commitChanges(changes);
+  }
+
+  /**
+   * The `commit` of a stored session, for a caller that has already compared the data.
+   * @param {import('./fields').Changes} changes all in which `data` differs from what is stored
+   */
+  async commitChanges(changes) {
     const { version } = this.stored;
-    await saveChanges(this);
+    await saveChanges(this, { changes });
     const othersHaveWritten = this.stored.version !== version + 1;
     if (othersHaveWritten) await checkForRenewal(this);
-    else await dropExpiredUndo(this);
+    else if (this.stored.undo) await dropExpiredUndo(this);
   }
 
   /**

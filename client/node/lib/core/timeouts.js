@@ -15,6 +15,9 @@ const LIFETIME_KEYS = ['cookie', LIFETIME];
 /** The cookie's lifetime, or 0 if it has none. @param {Sessions} sessions @param {Data} data */
 const secondsOf = (sessions, data) => Math.min(sessions.lifetime?.(data) ?? 0, SECONDS_MAX);
 
+/** @param {import('./fields').Changes} changes */
+const mayChangeLifetime = (changes) => LIFETIME_KEYS.some((name) => changes.has(name));
+
 /** By how much the request has lengthened its cookie. May be negative. @param {Session} session */
 const gainedSeconds = (session) => secondsOf(session.sessions, session.data)
   - secondsOf(session.sessions, session.storedData(LIFETIME_KEYS));
@@ -62,4 +65,6 @@ async function fitLifetime(session, leftMs = 0) {
   session.sessions.warnOfPreset(seconds);
 }
 
-module.exports = { SECONDS_MAX, fitLifetime, gainedSeconds, idleOption, timeoutOptions };
+module.exports = {
+  SECONDS_MAX, fitLifetime, gainedSeconds, idleOption, mayChangeLifetime, timeoutOptions,
+};

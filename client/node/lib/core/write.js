@@ -3,7 +3,7 @@
 'use strict';
 const { hasCode, option } = require('../link');
 const { failWrite } = require('./failures');
-const { NEWEST, UNDO, changeOptions, changedNames, encode } = require('./fields');
+const { NEWEST, UNDO, changeOptions, changedNames, changesIn, withChanges } = require('./fields');
 
 /** @import { Arg } from '../link' */
 /** @import { Session } from './session' */
@@ -55,6 +55,7 @@ async function sendIfVersion(session, command, args, version) {
 class Write {
   #session;
   #user;
+  #changes;
   /** The request's data, encoded. */
   #fields;
   /** The UNDO field as it was last sent. @type {string | undefined} */
@@ -62,13 +63,17 @@ class Write {
   /** Whether concurrent changes have replaced some of the request's values. */
   #isCorrected = false;
 
-  /** @param {Session} session @param {string} user the session's user after the write */
-  constructor(session, user) {
+  /**
+   * @param {Session} session @param {string} user the session's user after the write
+   * @param {import('./fields').Changes} [changes] those in `session.data`, if they are known
+   */
+  constructor(session, user, changes = changesIn(session.data, session.stored.fields)) {
     this.#session = session;
     this.#user = user;
     /** The session before the write. */
     this.old = session.stored;
-    this.#fields = encode(session.data, this.old.fields);
+    this.#changes = changes;
+    this.#fields = withChanges(this.old.fields, changes);
   }
 
   /**
@@ -110,7 +115,8 @@ class Write {
     const { concurrent } = this.#session;
     const sent = concurrent.applyConcurrentChanges(this.#user, this.#fields, this.old.fields);
     this.#isCorrected = sent !== this.#fields;
-    const changed = changedNames(this.old.fields, sent);
+    const changed = this.#isCorrected
+      ? changedNames(this.old.fields, sent) : [...this.#changes.keys()];
     const names = alsoWritten ? [...new Set([...changed, ...alsoWritten])] : changed;
     const changes = names.map((name) => [name, sent.get(name)]);
     if (newTag) changes.push([NEWEST, newTag]);

@@ -68,7 +68,10 @@ class Tracker {
   setSourceWithParts(session, read) {
     if (!isObject(session)) return;
     this.setSource(session, read);
-    for (const value of Object.values(session)) if (isObject(value)) this.#parts.set(value, read);
+    // With many keys, `Object.values` is several times slower.
+    for (const key of Object.keys(session)) {
+      if (isObject(session[key])) this.#parts.set(session[key], read);
+    }
   }
 
   /**

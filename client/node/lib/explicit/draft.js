@@ -2,6 +2,7 @@
 // overlap.
 'use strict';
 const { droppedLogin } = require('../core/auth-age');
+const { applyChanges, changesIn } = require('../core/fields');
 const { copyData } = require('../core/lazy');
 const { shortened } = require('../core/meta');
 const { warnOfChange } = require('../core/passive');
@@ -169,7 +170,8 @@ class Draft {
     const { meta, maxAge } = this.#settings;
     const lifetime = core.id ? this.#lifetime : startingNow(maxAge);
     core.data = Object.assign(copyData({}, this.#view.data), { [LIFETIME]: lifetime });
-    core.meta = () => ({ ...meta(), ...extraMeta });
+    const allMeta = () => ({ ...meta(), ...extraMeta });
+    core.meta = allMeta;
     core.isPassive = false;
     return core;
   }
@@ -185,6 +187,21 @@ class Draft {
 
   /** Stores the changes, and any pending login or logout. @param {boolean} canSetCookie */
   async save(canSetCookie) {
+    const core = this.#core;
+    // The ordinary request keeps its session, its id and its user, and only merges its changes.
+    if (core.id && !core.isPassive && !core.mustEndCopies && !this.pending.isDue) {
+      const changes = changesIn(this.#view.data, core.stored.fields, LIFETIME);
+      if (!changes.size) return undefined;
+      if (!this.changesUser) {
+        applyChanges(core.data, changes);
+        return core.commitChanges(changes);
+      }
+    }
+    return this.#classifyAndSave(canSetCookie);
+  }
+
+  /** @param {boolean} canSetCookie */
+  async #classifyAndSave(canSetCookie) {
     if (this.pending.isLeaving && !this.user) await this.logOut({ ...this.#view.data });
     if (canSetCookie && this.mustEndCopies) await this.stage().endCopies();
     if (!this.isModified) return;
@@ -249,8 +266,9 @@ class Draft {
     const core = this.#core;
     const left = this.#left;
     const given = shortened(text(label ?? ''));
-    core.findLabel = async () => given || await this.#settings.labelOf(core.data, user)
+    const findLabel = async () => given || await this.#settings.labelOf(core.data, user)
       || (left?.user === user && left.label) || '';
+    core.findLabel = findLabel;
     // Restore the policy's idle timeout, or this login would inherit the previous login's timeout.
     let idle;
     if (maxAge === null && core.user === user && this.#lifetime) {

@@ -48,9 +48,10 @@ function discard(reply, payload, error) {
  */
 function announceLogins(request) {
   const { logIn } = request;
-  request.logIn = (/** @type {unknown[]} */ ...args) => (
+  const announcing = (/** @type {unknown[]} */ ...args) => (
     PublicSession.runPassportLogin(sessionOf(request.session), () => logIn.apply(request, args)));
-  request.login = request.logIn;
+  request.logIn = announcing;
+  request.login = announcing;
 }
 
 /**
@@ -63,10 +64,11 @@ const configOf = (request, reply) => request.routeOptions?.config ?? reply.conte
 async function cloakroom(app, options) {
   const { user = (data) => passportId(data.passport) } = options;
   const { sessions, binding, open } = exchangesFor({ ...options, user });
-  /** @type {WeakMap<object, Awaited<ReturnType<typeof open>>>} */
-  const exchanges = new WeakMap();
+  // With a WeakMap instead, every request would survive V8's collections of young objects.
+  const EXCHANGE = Symbol('exchange');
   app.decorate('sessions', sessions);
   app.decorateRequest('session');
+  app.decorateRequest(EXCHANGE);
 
   app.addHook('onRequest', (request, reply, done) => {
     /** @type {import('./exchange').Http} */
@@ -88,7 +90,7 @@ async function cloakroom(app, options) {
       return;
     }
     open(request, http).then((exchange) => {
-      exchanges.set(request, exchange);
+      /** @type {any} */ (request)[EXCHANGE] = exchange;
       request.session = exchange.session;
       if ('logIn' in request && 'passport' in request) announceLogins(request);
       exchange.run(done);
@@ -107,7 +109,8 @@ async function cloakroom(app, options) {
 
   app.addHook('onSend', (request, reply, payload, done) => {
     // The request has no session state if an earlier hook replied or the session failed to open.
-    const exchange = exchanges.get(request);
+    /** @type {import('./exchange').Exchange | undefined} */
+    const exchange = /** @type {any} */ (request)[EXCHANGE];
     const saving = exchange?.finish(() => reply.getHeaders());
     if (!saving) return done(null, payload);
     const release = appearSent(reply, saving);

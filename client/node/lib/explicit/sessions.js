@@ -97,7 +97,8 @@ class PublicSessions {
     stored.hasSocketAccess = socket || isCookieless;
     stored.isBearer = isBearer;
     stored.isPassive = Boolean(options.passive);
-    stored.isPage = () => !isBearer && isPage(options);
+    const isForPage = () => !isBearer && isPage(options);
+    stored.isPage = isForPage;
     this.#prepare(stored, options.form);
     const session = new PublicSession(stored, settings);
     scope.explicit = session;
@@ -129,7 +130,8 @@ class PublicSessions {
    */
   #prepare(stored, form) {
     const secret = this.#secret;
-    if (form) stored.form = () => ({ ...form, secret });
+    const describe = () => form && { ...form, secret };
+    stored.form = describe;
     if (stored.id && this.#userOf) hideFalseUser(stored, this.#userOf, stored.shownUser);
   }
 

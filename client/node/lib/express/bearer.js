@@ -5,7 +5,7 @@ const { createHmac } = require('node:crypto');
 const { NO_ID, bearerIdOf, tokenHeaders } = require('../bearer');
 const { guestNameOf } = require('../device');
 const { addAtWriteHead } = require('../headers');
-const { stateOf } = require('./request');
+const { exchangeOf } = require('./request');
 
 /**
  * Returns the result of `bearerIdOf` for an Express request.
@@ -38,7 +38,7 @@ function sendAsHeader(req, res, name, presented) {
     const own = lines.filter((line) => line.startsWith(`${name}=`));
     if (own.length) res.setHeader('set-cookie', lines.filter((line) => !own.includes(line)));
     const id = /=s%3A([\w~-]+)\./.exec(own.join())?.[1];
-    const core = stateOf(req)?.core;
+    const core = exchangeOf(req)?.core;
     return tokenHeaders(id ?? (core?.hasEndedOwnSession && !core.id ? '' : undefined), presented);
   });
 }

@@ -4,8 +4,9 @@
 const { TOKEN_HEADER } = require('../bearer');
 const { guestNameOf } = require('../device');
 const { headersOf, isCacheHeader, isShared, makePrivate } = require('../headers');
-const { endWithoutSaving, hideExpiryIfUnmodified } = require('./hashing');
+const { hideExpiryIfUnmodified } = require('./hashing');
 
+/** @import { Exchange } from './exchange' */
 /** @import { RequestState } from './request-state' */
 
 /**
@@ -35,9 +36,9 @@ function adjustCookie({ device, res }, writeHead) {
  * @param {() => unknown} writeHead express-session's `writeHead`, which sets the cookie
  */
 function sendHeaders(state, args, writeHead) {
-  const { core, ids, req, res } = state;
+  const { core, exchange, ids, req, res } = state;
   if (!req.session || res.headersSent) return writeHead();
-  const mayAdjust = mayNeedAdjusting(state, args);
+  const mayAdjust = mayNeedAdjusting(exchange, args);
   const isSaved = state.site.ending?.isSaved;
   const { id, user } = isSaved ? core : unsavedLogin(state);
   if (!isSaved) saveEarly(state, id, user);
@@ -45,8 +46,8 @@ function sendHeaders(state, args, writeHead) {
   if (state.isPassive()) ids.assigned = { id: undefined };
   else if (id === core.id) chooseCookie(state);
   const shownId = ids.assigned ? ids.assigned.id : ids.cookieOverride ?? id;
-  const isUnhashed = state.loadedFields && shownId === ids.original;
-  const showExpiry = isUnhashed ? hideExpiryIfUnmodified(state) : undefined;
+  const isUnhashed = exchange.loadedFields && shownId === ids.original;
+  const showExpiry = isUnhashed ? hideExpiryIfUnmodified(exchange) : undefined;
   try {
     if (mayAdjust) return adjustCookie(state, writeHead);
     return writeHead();
@@ -61,7 +62,7 @@ function sendHeaders(state, args, writeHead) {
 
 /**
  * Whether the cookie may be a guest's, or be on a response that shared caches can keep.
- * @param {RequestState} state @param {unknown[]} args the arguments of `writeHead`
+ * @param {Exchange} exchange @param {unknown[]} args the arguments of `writeHead`
  */
 function mayNeedAdjusting({ device, res }, args) {
   const addsHeaders = args.length > 1;
@@ -129,35 +130,25 @@ function withdrawCookie(res, id) {
 }
 
 /**
- * Ends the response, and keeps express-session from saving the session again.
- * @param {RequestState} state @param {{hasSaved: boolean}} outcome
- * @param {() => unknown} end express-session's `res.end`
+ * Suppose that the application writes the headers, another request replaces the id, and this
+ * request's save then notices that. The buffered cookie would overwrite the newer one.
+ * @param {RequestState} state
  */
-function sendEnd(state, { hasSaved }, end) {
-  const { core, ids, req, res, site } = state;
-  // Suppose that the application writes the headers, another request replaces the id, and this
-  // request's save then notices that. The buffered cookie would overwrite the newer one.
+function withdrawCookieIfLate({ core, ids, res }) {
   const isLate = core.id ? core.isStale && core.id === ids.sent : core.isDeniedNewSession;
   if (isLate && ids.sent) withdrawCookie(res, ids.sent);
-  // express-session's own save is needed only for an empty session under `saveUninitialized`.
-  site.ending = { req, isSaved: hasSaved || !ids.provisional || state.isPassive() };
-  // Pin the session id, so that changes made after `res.end` cannot replace it.
-  if (req.session && !ids.provisional) ids.assigned ??= { id: core.id || state.id };
-  try {
-    return req.session && site.ending.isSaved ? endWithoutSaving(state, end) : end();
-  } finally {
-    site.ending = undefined;
-  }
 }
 
 /**
  * Records that the session id was sent in a Socket.IO WebSocket handshake. The store can only tell
  * because express-session calls `touch` when it sets the cookie.
- * @param {RequestState} state
+ * @param {Exchange} exchange
  */
-function recordHandshakeCookie(state) {
-  const { ids, req } = state;
-  if (req.upgrade && ids.provisional && !req.socket?.bytesWritten) ids.sent = state.id;
+function recordHandshakeCookie(exchange) {
+  const { ids, req } = exchange;
+  if (req.upgrade && ids.provisional && !req.socket?.bytesWritten) ids.sent = exchange.id;
 }
 
-module.exports = { recordHandshakeCookie, sendEnd, sendHeaders, withdrawCookie };
+module.exports = {
+  mayNeedAdjusting, recordHandshakeCookie, sendHeaders, withdrawCookie, withdrawCookieIfLate,
+};

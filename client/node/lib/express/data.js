@@ -31,6 +31,11 @@ function storableCookie(data) {
   return { ...(data.cookie?.data ?? data.cookie), originalMaxAge, expires: undefined };
 }
 
+/** Whether a session's cookie is still the stored one, and has not expired.
+ * @param {Data} session @param {import('../core/fields').Fields} fields */
+const hasStoredCookie = (session, fields) => (
+  JSON.stringify(storableCookie(session)) === fields.get('cookie') && !isExpired(session));
+
 /** @param {Data} data @returns {Data} */
 const storable = (data) => Object.assign(copyData({}, data), { cookie: storableCookie(data) });
 
@@ -128,6 +133,6 @@ function earlyMeta(meta, req) {
 }
 
 module.exports = {
-  RESERVED_KEYS, defaultMeta, earlyMeta, hasChanges, isEmpty, isExpired, keysChangedSince,
-  presentingRequest, secondsOf, snapshot, withExpiry,
+  RESERVED_KEYS, defaultMeta, earlyMeta, hasChanges, hasStoredCookie, isEmpty, isExpired,
+  keysChangedSince, presentingRequest, secondsOf, snapshot, withExpiry,
 };

@@ -13,33 +13,33 @@ const { keysChangedSince } = require('./data');
 
 /** @import { Callback } from '../answer' */
 /** @import { Data } from '../core/fields' */
-/** @import { RequestState } from './request-state' */
+/** @import { Exchange } from './exchange' */
 
 const NOTHING_TO_HASH = { value: () => '' };
 
 /**
  * Call it when express-session has loaded a page's session.
- * @param {RequestState} state @param {Data} data what `get` has returned, which it hashes next
+ * @param {Exchange} exchange @param {Data} data what `get` has returned, which it hashes next
  */
-function stopHashing(state, data) {
+function stopHashing(exchange, data) {
   if (Object.hasOwn(data, 'toJSON')) return;
   Object.defineProperty(data, 'toJSON', NOTHING_TO_HASH);
-  state.ids.showFirst(Object(state.core.id)); // A String object, which equals no string.
-  state.loadedFields = state.core.stored.fields;
+  exchange.ids.showFirst(Object(exchange.core.id)); // A String object, which equals no string.
+  exchange.loadedFields = exchange.core.stored.fields;
 }
 
 /**
  * Runs express-session's `end` without its `save`, which hashes the session. The store gets the
  * usual call, because an application may have replaced its `touch`.
- * @param {RequestState} state has saved all changes @param {() => unknown} end
+ * @param {Exchange} exchange has saved all changes @param {() => unknown} end
  */
-function endWithoutSaving(state, end) {
-  const { ids, loadedFields, req } = state;
+function endWithoutSaving(exchange, end) {
+  const { ids, loadedFields, req } = exchange;
   const { session, sessionStore: store } = req;
   const { save } = session;
   Reflect.set(session, 'save', (/** @type {Callback} */ callback) => {
     const id = req.sessionID;
-    const isUnchanged = loadedFields && id === ids.original && !isModified(state);
+    const isUnchanged = loadedFields && id === ids.original && !isModified(exchange);
     if (isUnchanged) store.touch(id, session, callback);
     else store.set(id, session, callback);
   });
@@ -53,10 +53,11 @@ function endWithoutSaving(state, end) {
 /** @param {string} key */
 const isData = (key) => key !== 'cookie';
 
-/** Whether the data differ from those that were loaded. @param {RequestState} state */
-function isModified({ core, loadedFields = new Map(), req, site }) {
+/** Whether the data differ from those that were loaded. @param {Exchange} exchange */
+function isModified({ core, loadedFields = new Map(), savedFields, req, site }) {
   if (!site.ending?.isSaved) return keysChangedSince(loadedFields, req.session).some(isData);
   const { fields } = core.stored;
+  if (fields === savedFields) return true;
   return fields !== loadedFields && changedNames(loadedFields, fields).some(isData);
 }
 
@@ -64,12 +65,12 @@ function isModified({ core, loadedFields = new Map(), req, site }) {
  * Call it right before express-session decides about the cookie of the loaded id. For an unmodified
  * session, its first look at `session.cookie` finds no `expires`. Under `rolling`, it is for
  * `secure` instead.
- * @param {RequestState} state @returns {(() => void) | undefined} undoes that
+ * @param {Exchange} exchange @returns {(() => void) | undefined} undoes that
  */
-function hideExpiryIfUnmodified(state) {
-  const { session } = state.req;
+function hideExpiryIfUnmodified(exchange) {
+  const { session } = exchange.req;
   const { cookie } = session;
-  if (!cookie?.expires || isModified(state)) return undefined;
+  if (!cookie?.expires || isModified(exchange)) return undefined;
   const restore = () => {
     Reflect.defineProperty(session, 'cookie', { value: cookie, writable: true });
   };

@@ -5,7 +5,7 @@ const { channel } = require('node:diagnostics_channel');
 const { unescape } = require('node:querystring');
 const { currentScope, enterScope, runIn, scopeOf } = require('../core/scope');
 const { idsOf } = require('../ids');
-const { stateOf } = require('./request');
+const { exchangeOf } = require('./request');
 
 /** @import { Session } from '../core/session' */
 /** @import { Arg } from '../link' */
@@ -128,7 +128,7 @@ class PresentedTokens {
   #admittedIn(req) {
     const admitted = this.#admitted.get(req) ?? new Map();
     this.#admitted.set(req, admitted);
-    const own = stateOf(req)?.core;
+    const own = exchangeOf(req)?.core;
     if (own?.user) admitted.set(own.id, own.user);
     return admitted;
   }

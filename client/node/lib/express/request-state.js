@@ -1,30 +1,27 @@
-// What the store remembers about one request or WebSocket. It turns the application's calls into
-// writes, and queues them. save.js decides what each write means.
+// What the store remembers about a WebSocket, or a request that exchange.js has handed over. It
+// turns the application's calls into writes, and queues them. save.js decides what each one means.
 'use strict';
 const { promisify } = require('node:util');
-const { answer } = require('../answer');
-const { extendIfDue, extendIfSlow } = require('../core/extension');
+const { extendIfDue } = require('../core/extension');
 const { NOBODY, isNewUser, shownUserOf } = require('../core/impersonator');
 const { warnOfChange } = require('../core/passive');
-const { enterScope, scopeOf } = require('../core/scope');
 const { isBackgroundRequest, isEventStream, noCookie } = require('../headers');
 const { DISK_FULL, hasCode } = require('../link');
 const { hasChanges, isEmpty, isExpired, keysChangedSince, snapshot } = require('./data');
-const { Ids } = require('./ids');
+const { isMarked, seemsPassive, unmark, wasMarked } = require('./passive');
+const { coreOf, resetSession, setCore } = require('./request');
+const { canSetCookie } = require('./response');
 const {
-  hasStayedPassive, isMarked, rememberExpiry, seemsPassive, unmark, wasMarked,
-} = require('./passive');
-const { attachSession, attachState, coreOf, resetSession, setCore } = require('./request');
-const { canSetCookie, responseOf, saveBeforeSending } = require('./response');
-const { Announced, DataSource, renewAsStored, writeForRequest } = require('./save');
-const { isPoll, isSocket, readFor } = require('./sockets');
+  Announced, DataSource, isDroppedSilently, renewAsStored, writeForRequest,
+} = require('./save');
+const { isPoll, readFor } = require('./sockets');
 const { Steps } = require('./steps');
 
 /** @import { Data } from '../core/fields' */
 /** @import { Identity } from '../core/impersonator' */
 /** @import { Session } from '../core/session' */
 /** @import { Callback } from '../answer' */
-/** @import { Site } from './store' */
+/** @import { Exchange } from './exchange' */
 /** @import { Write } from './save' */
 
 class RequestState {
@@ -48,28 +45,40 @@ class RequestState {
    * @type {import('../core/fields').Fields | undefined}
    */
   #readFields;
-  /**
-   * What the page has loaded, if express-session does not hash its session: see hashing.js.
-   * @type {import('../core/fields').Fields | undefined}
-   */
-  loadedFields;
 
-  /** @param {Site} site @param {any} req @param {Session} core */
-  constructor(site, req, core) {
-    this.site = site;
-    this.req = req;
-    this.res = responseOf(req);
-    this.core = core;
-    this.ids = new Ids(req.sessionID, core);
-    this.isSocket = isSocket(req, this.res);
-    this.device = site.devices.get(req);
-    /** The id in the session cookie, even if the request has a guest session. */
-    this.ownId = this.device?.isGuest ? req.sessionID : this.ids.original;
-    this.scope = enterScope(scopeOf(req, this.res));
-    core.join(this.scope);
-    if (core.isRefused) req.wrongDevice = true;
-    attachState(req, this);
-    if (this.res) saveBeforeSending(req, this.res, this);
+  /** @param {Exchange} exchange */
+  constructor(exchange) {
+    this.exchange = exchange;
+    this.site = exchange.site;
+    this.req = exchange.req;
+    this.res = exchange.res;
+    this.ids = exchange.ids;
+    this.isSocket = exchange.isSocket;
+    this.device = exchange.device;
+    this.scope = exchange.scope;
+  }
+
+  get core() {
+    return this.exchange.core;
+  }
+
+  /** Continues a request that has been an ordinary one so far. */
+  resume() {
+    this.#rememberLogin({});
+    this.#readFields = this.exchange.loadedFields ?? new Map();
+    this.#settleKind();
+  }
+
+  /**
+   * Makes such a request's save the first step, and resolves like `finish`.
+   * @param {Promise<void>} saving @param {any} session the `req.session` that it stores
+   */
+  resumeSave(saving, session) {
+    return this.steps.finish(this.steps.add(() => saving.catch((error) => {
+      if (isDroppedSilently({ isImplicit: true, dataSource: DataSource.STORED }, error)) return;
+      if (session === this.req.session) this.#rollBack();
+      throw error;
+    })));
   }
 
   /** Switches the request to a newly loaded session. @param {Session} core @param {Data} data */
@@ -80,11 +89,7 @@ class RequestState {
     this.#dataSource = DataSource.STORED;
     this.ids.assigned = undefined;
     this.#settleKind();
-    const { req, res } = this;
-    const session = attachSession(req, data, core);
-    rememberExpiry(req);
-    if (res) extendIfSlow(core, res, () => seemsPassive(req));
-    return session;
+    return this.exchange.showSession(data);
   }
 
   /** Continues with a session that was read again. @param {Session} core */
@@ -98,7 +103,7 @@ class RequestState {
     core.join(this.scope);
     if (core.id === this.core.id) core.refusedId = refusedId;
     else this.ids.forget();
-    this.core = core;
+    this.exchange.core = core;
   }
 
   /** @param {Data} data what the session stores */
@@ -117,15 +122,6 @@ class RequestState {
     const { core, ids, req } = this;
     if (!isMarked(req) || !req.session) return false;
     return (!core.id || core.id === ids.original) && !this.#isUnsaved();
-  }
-
-  /**
-   * Answers the `touch` or needless save with which express-session ends a response.
-   * @param {Callback} [callback]
-   */
-  extendAtEnd(callback) {
-    const extending = hasStayedPassive(this.req) ? undefined : extendIfDue(this.core);
-    return extending ? answer(extending, callback) : callback?.();
   }
 
   /** Starts a new session for a request that has none. */
@@ -163,10 +159,8 @@ class RequestState {
   clear() {
     const { req } = this;
     if (req.session && coreOf(req.session)) this.#detach();
-    this.site.generate(req);
-    attachSession(req, req.session, this.core);
+    this.exchange.generateSession();
     this.ids.forget();
-    this.ids.assigned = undefined;
     this.#dataSource = DataSource.REGENERATED;
     this.#readFields = undefined;
   }

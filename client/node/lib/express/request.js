@@ -1,5 +1,5 @@
 // Implements `req.session`, `req.sessionID` and the hook for Passport's login. They delegate to the
-// request's RequestState.
+// request's Exchange, and through it to its RequestState.
 'use strict';
 const { Cookie, Session } = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
@@ -9,15 +9,18 @@ const { recordHandshakeCookie } = require('./cookie');
 const { withExpiry } = require('./data');
 
 /** @import * as core from '../core/session' */
-/** @import { RequestState } from './request-state' */
+/** @import { Exchange } from './exchange' */
 /** @import { Callback } from '../answer' */
 
-const STATE = Symbol('request state');
+const EXCHANGE = Symbol('exchange');
 const CORE = Symbol('core session');
 const MANAGER = Symbol("Passport's session manager");
 
-/** @param {any} req @returns {RequestState} */
-const stateOf = (req) => req?.[STATE];
+/** @param {any} req @returns {Exchange} */
+const exchangeOf = (req) => req?.[EXCHANGE];
+
+/** Hands an ordinary request over. @param {any} req */
+const stateOf = (req) => exchangeOf(req).handOver();
 
 /** The core session from which these data were loaded. @param {any} data
  * @returns {core.Session | undefined} */
@@ -29,7 +32,7 @@ const setCore = (data, value) => Object.defineProperty(data, CORE, { value, conf
 /** A session whose id, unlike in express-session, can change at login. */
 class RequestSession extends Session {
   get id() {
-    return stateOf(this.req).id;
+    return exchangeOf(this.req).id;
   }
 
   /** @param {Callback} [callback] */
@@ -59,7 +62,7 @@ class RequestSession extends Session {
   }
 
   touch() {
-    recordHandshakeCookie(stateOf(this.req));
+    recordHandshakeCookie(exchangeOf(this.req));
     return super.touch();
   }
 }
@@ -87,11 +90,10 @@ const ACCESSORS = {
     configurable: true,
     enumerable: true,
     get() {
-      const state = stateOf(this);
-      return state.ids.assigned ? state.ids.assigned.id : state.id;
+      return exchangeOf(this).sessionID;
     },
     set(id) {
-      stateOf(this).ids.assigned = { id };
+      exchangeOf(this).sessionID = id;
     },
   },
   // Intercept Passport's session manager to detect logins. Passport emits no login event, and a
@@ -114,17 +116,17 @@ const ACCESSORS = {
     },
     set(manager) {
       this[MANAGER] = manager;
-      const { core, site } = stateOf(this);
+      const { core, site } = exchangeOf(this);
       if (core.actingAs) site.impersonator.watch(this);
     },
   },
 };
 
-/** @param {any} req @param {RequestState} state */
-function attachState(req, state) {
-  if (!stateOf(req) && req._sessionManager) req[MANAGER] = req._sessionManager;
+/** @param {any} req @param {Exchange} exchange */
+function attachExchange(req, exchange) {
+  if (!exchangeOf(req) && req._sessionManager) req[MANAGER] = req._sessionManager;
   Object.defineProperties(req, ACCESSORS);
-  req[STATE] = state;
+  req[EXCHANGE] = exchange;
 }
 
-module.exports = { attachSession, attachState, coreOf, resetSession, setCore, stateOf };
+module.exports = { attachExchange, attachSession, coreOf, exchangeOf, resetSession, setCore };

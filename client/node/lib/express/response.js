@@ -5,9 +5,8 @@
 const { setTimeout } = require('../clock');
 const { isPageHeader } = require('../headers');
 const { statusFor } = require('../link');
-const { sendEnd, sendHeaders } = require('./cookie');
 
-/** @import { RequestState } from './request-state' */
+/** @import { Exchange } from './exchange' */
 
 const CLOSE_AFTER_MS = 5000;
 
@@ -108,20 +107,20 @@ function responseOf(req) {
  */
 const canSetCookie = (req, res = req.stream) => Boolean(res) && !res.headersSent;
 
-/** @param {any} req @param {any} res @param {RequestState} state */
-function saveBeforeSending(req, res, state) {
+/** @param {any} req @param {any} res @param {Exchange} exchange */
+function saveBeforeSending(req, res, exchange) {
   const { end, writeHead } = res;
   /** @type {'open' | 'waiting' | 'failed' | 'ended'} */
   let phase = 'open';
   res.writeHead = (/** @type {unknown[]} */ ...args) => (
-    sendHeaders(state, args, () => writeHead.apply(res, args)));
+    exchange.sendHeaders(args, () => writeHead.apply(res, args)));
   res.end = (/** @type {unknown[]} */ ...args) => {
     if (phase === 'waiting') return res;
     if (phase === 'ended') return end.apply(res, args);
-    const saving = state.finish();
+    const saving = exchange.finish();
     const send = () => {
       phase = 'ended';
-      return sendEnd(state, { hasSaved: Boolean(saving) }, () => end.apply(res, args));
+      return exchange.sendEnd({ hasSaved: Boolean(saving) }, () => end.apply(res, args));
     };
     if (!saving) return send();
     const isErrorPage = phase === 'failed';

@@ -225,7 +225,7 @@ async function rescueSentId(state, core, id) {
  * Whether a failed write is dropped without an error. Suppose that this request changes the data,
  * another request logs out, and the response then ends. By the rule "what has ended stays ended",
  * the automatic save is dropped, and the page is sent all the same.
- * @param {Write} wanted @param {unknown} error
+ * @param {Partial<Write>} wanted @param {unknown} error
  */
 function isDroppedSilently({ id, endsCopies, isImplicit, dataSource }, error) {
   const needsId = id && !endsCopies;
@@ -233,5 +233,6 @@ function isDroppedSilently({ id, endsCopies, isImplicit, dataSource }, error) {
 }
 
 module.exports = {
-  Announced, DataSource, endFalseImpersonation, renewAsStored, write, writeForRequest,
+  Announced, DataSource, endFalseImpersonation, isDroppedSilently, renewAsStored, write,
+  writeForRequest,
 };

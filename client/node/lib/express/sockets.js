@@ -2,7 +2,7 @@
 // the store, so only a wrapper around the middleware can identify a socket before the read.
 'use strict';
 const { CloakroomError } = require('../link');
-const { stateOf } = require('./request');
+const { exchangeOf } = require('./request');
 const { canSetCookie } = require('./response');
 
 /** @import { Purpose } from '../core/sessions' */
@@ -38,7 +38,7 @@ function forSockets(site, middleware) {
       hasProceeded = true;
       // Fail a handshake with an outdated cookie here. A Socket.IO client retries after a
       // middleware error, but not if the application rejects it.
-      const isEarly = req._query && !isPoll(req) && stateOf(req)?.core.awaitsCookie;
+      const isEarly = req._query && !isPoll(req) && exchangeOf(req)?.core.awaitsCookie;
       next(error ?? (isEarly ? new CloakroomError('REPLACED the cookie is outdated') : undefined));
     };
     try {

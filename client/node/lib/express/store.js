@@ -19,13 +19,13 @@ const { stopOnClose } = require('../sockets/watcher');
 const {
   RESERVED_KEYS, defaultMeta, isExpired, secondsOf, snapshot, withExpiry,
 } = require('./data');
+const { Exchange } = require('./exchange');
 const { stopHashing } = require('./hashing');
 const { showingRequests } = require('./middleware');
 const { OldKeys } = require('./old-keys');
 const { isMarked, markPassive, seemsPassive } = require('./passive');
 const { Reader } = require('./reader');
-const { coreOf, setCore, stateOf } = require('./request');
-const { RequestState } = require('./request-state');
+const { coreOf, exchangeOf, setCore } = require('./request');
 const { write } = require('./save');
 const { Secret } = require('./secret');
 const { SocketSessions } = require('./socket-sessions');
@@ -113,8 +113,14 @@ class CloakroomStore extends expressSession.Store {
   }
 
   /** @param {any} req */
+  #findExchange(req) {
+    const exchange = exchangeOf(req);
+    return exchange?.site === this.#site ? exchange : undefined;
+  }
+
+  /** Hands an ordinary request over. @param {any} req */
   #findState(req) {
-    return stateOf(req)?.site === this.#site ? stateOf(req) : undefined;
+    return this.#findExchange(req)?.handOver();
   }
 
   /** @param {any} req */
@@ -158,7 +164,7 @@ class CloakroomStore extends expressSession.Store {
       }
       const core = this.#notFound ?? this.#sessions.blank();
       this.#notFound = undefined;
-      new RequestState(this.#site, req, core).begin();
+      new Exchange(this.#site, req, core).begin();
     };
   }
 
@@ -171,7 +177,7 @@ class CloakroomStore extends expressSession.Store {
 
   /** @param {any} req @param {any} data */
   createSession(req, data) {
-    const known = this.#findState(req);
+    const known = this.#findExchange(req);
     const core = coreOf(data) ?? known?.core;
     if (!core) return super.createSession(req, data);
     const { expires, originalMaxAge } = data.cookie;
@@ -179,11 +185,12 @@ class CloakroomStore extends expressSession.Store {
     if (typeof expires === 'string') data.cookie.expires = new Date(expires);
     data.cookie.originalMaxAge = originalMaxAge;
     const isCookiesSession = !known && req.sessionStore === this && req.sessionID === core.id;
-    const state = known ?? new RequestState(this.#site, req, core);
-    const session = state.load(core, data);
+    const exchange = known ?? new Exchange(this.#site, req, core);
     // Only express-session knows its option `resave`, which decides whether it calls `touch`.
     const hasOwnTouch = this.touch === OWN_TOUCH;
-    if (isCookiesSession && hasOwnTouch && state.res && !state.isSocket) stopHashing(state, data);
+    const isPage = exchange.res && !exchange.isSocket;
+    if (isCookiesSession && hasOwnTouch && isPage) stopHashing(exchange, data);
+    const session = exchange.load(core, data);
     if (core.hasSocketAccess) this.#socketSessions.add(req, core);
     return session;
   }
@@ -224,7 +231,7 @@ class CloakroomStore extends expressSession.Store {
    */
   #extendUnlessPage(core) {
     if (core.stored.unextendedMs === undefined) return;
-    const own = this.#findState(core.scope?.req ?? currentScope()?.req);
+    const own = this.#findExchange(core.scope?.req ?? currentScope()?.req);
     if (!own?.res || own.core.id !== core.id) extendIfDue(core);
   }
 
@@ -240,7 +247,7 @@ class CloakroomStore extends expressSession.Store {
   set(sid, session, callback) {
     const { ending } = this.#site;
     if (ending?.isSaved && ending.req.session === session) {
-      return stateOf(ending.req).extendAtEnd(callback);
+      return exchangeOf(ending.req).extendAtEnd(callback);
     }
     const state = this.#findState(session.req);
     if (state && session === session.req.session) {
@@ -272,7 +279,7 @@ class CloakroomStore extends expressSession.Store {
   /** @param {string} sid @param {any} session @param {Callback} [callback] */
   touch(sid, session, callback) {
     const { ending } = this.#site;
-    if (ending?.req.sessionID === sid) return stateOf(ending.req).extendAtEnd(callback);
+    if (ending?.req.sessionID === sid) return exchangeOf(ending.req).extendAtEnd(callback);
     const data = { cookie: session?.cookie };
     if (isExpired(data)) return this.destroy(sid, callback);
     return answer(this.#touchById(sid, data).catch(unless('NOSESSION')), callback);
@@ -306,7 +313,7 @@ class CloakroomStore extends expressSession.Store {
 
   /**
    * Logs out a request that has unset `req.session`, under the option `unset: 'destroy'`.
-   * @param {RequestState} state @param {string} sid
+   * @param {import('./request-state').RequestState} state @param {string} sid
    */
   #destroyUnset(state, sid) {
     const { core, device, req } = state;
@@ -422,7 +429,7 @@ class CloakroomStore extends expressSession.Store {
 
   /** @type {api.CloakroomStore['whyEnded']} */
   async whyEnded(req) {
-    return this.#sessions.why(this.#findState(req)?.ownId);
+    return this.#sessions.why(this.#findExchange(req)?.ownId);
   }
 
   /** @type {api.CloakroomStore['endedDevices']} */
