@@ -106,6 +106,13 @@ test('a user who is set after the response gets no cookie and no session', async
   assert.deepEqual(await ana.run(read), { userId: 'ana', cart: ['tea'], note: 'b' });
 });
 
+test('a page that saves extends its cookie, even if a passive mark follows', async (t) => {
+  const { after, store } = await site(t, { user, warn() {}, middleware: { rolling: true } });
+  const ana = await after(fill);
+  await ana.run(inTurn(put({ note: 'b' }), respondThen((req) => store.passive(req))));
+  assert.ok(ana.headers.has('set-cookie'));
+});
+
 test('a failed save is rolled back, whether or not it was handed over meanwhile', async (t) => {
   const { after, client } = await site(t, { user });
   const ana = await after(fill);

@@ -12,7 +12,7 @@ const { mayNeedAdjusting, sendHeaders, withdrawCookieIfLate } = require('./cooki
 const { hasStoredCookie, isEmpty } = require('./data');
 const { endWithoutSaving, hideExpiryIfUnmodified } = require('./hashing');
 const { Ids } = require('./ids');
-const { hasStayedPassive, rememberExpiry, seemsPassive, wasMarked } = require('./passive');
+const { hasStayedPassive, rememberExpiry, seemsPassive, unmark, wasMarked } = require('./passive');
 const { attachExchange, attachSession } = require('./request');
 const { RequestState } = require('./request-state');
 const { responseOf, saveBeforeSending } = require('./response');
@@ -152,6 +152,7 @@ class Exchange {
     return this.#saving.then(() => {
       this.#saving = undefined;
       this.savedFields = this.core.stored.fields;
+      unmark(this.req); // A mark may have come during the save, which has extended the session.
       return this.#handedSave;
     }, () => {
       this.handOver();
