@@ -41,21 +41,22 @@ Result<bool> MayWaitUpTo(CommandContext& ctx, TimeMs limit_ms) {
   return ctx.shard.steady() < ctx.client.wait.until_ms;
 }
 
-/// For how long the shard of `slot` has been silent. Without a slot: the longest of any shard.
-TimeMs OwnerUnreachableMs(const CommandContext& ctx, std::optional<uint32_t> slot) {
+/// Whether the shard of `slot` has been unreachable for a whole wait. Without a slot: any shard.
+bool IsOwnerDead(const CommandContext& ctx, std::optional<uint32_t> slot) {
+  // In a large cluster, the time comes from the voters' reports, and lacks their time in transit.
+  constexpr TimeMs kDeadMs = kOtherShardMs - 500;
   const ClusterControl& cluster = *ctx.server.cluster;
   const Topology& topology = *cluster.topology();
-  if (slot) return UnreachableMs(cluster, topology.OwnerOf(*slot));
-  TimeMs longest_ms = 0;
-  for (const TopologyShard& shard : topology.shards)
-    if (std::ranges::find(topology.slots, shard.id, &SlotRange::shard) != topology.slots.end())
-      longest_ms = std::max(longest_ms, UnreachableMs(cluster, &shard));
-  return longest_ms;
+  if (slot) return UnreachableMs(cluster, topology.OwnerOf(*slot)) >= kDeadMs;
+  return std::ranges::any_of(topology.shards, [&](const TopologyShard& shard) {
+    return UnreachableMs(cluster, &shard) >= kDeadMs &&
+           std::ranges::find(topology.slots, shard.id, &SlotRange::shard) != topology.slots.end();
+  });
 }
 
 /// No command waits for a move that has already timed out towards a dead shard.
 TimeMs PatienceFor(const CommandContext& ctx, const CrossShardLogins::Move& move) {
-  return move.is_overdue && OwnerUnreachableMs(ctx, move.slot) >= kOtherShardMs ? 0 : kOtherShardMs;
+  return move.is_overdue && IsOwnerDead(ctx, move.slot) ? 0 : kOtherShardMs;
 }
 
 }  // namespace
@@ -117,8 +118,7 @@ bool AsksToConfirm(CommandContext& ctx, std::string_view ns, std::string_view us
 
 Result<void> CheckNotOverdue(const CommandContext& ctx, std::optional<uint32_t> slot) {
   if (!ctx.client.wait.is_new() || InjectBug(Bug::kCallsWaitSerially)) return {};
-  if (OwnerUnreachableMs(ctx, slot) >= kOtherShardMs ||
-      ctx.services.rpc().calls.HasTimedOut(slot, ctx.client.received_ms))
+  if (IsOwnerDead(ctx, slot) || ctx.services.rpc().calls.HasTimedOut(slot, ctx.client.received_ms))
     return OtherShardUnreachable();
   return {};
 }

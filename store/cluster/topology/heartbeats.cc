@@ -107,6 +107,12 @@ void Heartbeats::DiscountStall(int64_t stall_us) {
     if (peer.reported_us) *peer.reported_us += pause_us;
 }
 
+bool Heartbeats::IsContactOverdue(NodeId node) const {
+  const auto peer = peers_.find(node);
+  return peer == peers_.end() ||
+         clock_.BootUs() - peer->second.last_contact_us.value_or(0) > kOverdueMs * 1000;
+}
+
 std::optional<TimeMs> Heartbeats::ReportedSinceContactMs(NodeId node) const {
   const auto peer = peers_.find(node);
   const auto reported_us = peer == peers_.end() ? std::nullopt : peer->second.reported_us;

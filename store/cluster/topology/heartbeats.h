@@ -31,6 +31,8 @@ class Heartbeats {
   Heartbeats(Clock& clock, NodeId self) : clock_(clock), self_(self) {}
 
   void RecordContact(NodeId node) { peers_[node].last_contact_us = clock_.BootUs(); }
+  /// Whether the last direct contact with `node` is older than a live node's would be.
+  [[nodiscard]] bool IsContactOverdue(NodeId node) const;
 
   struct Round {
     std::vector<NodeId> neighbours{};

@@ -127,14 +127,18 @@ void TopologyRegister::Send(NodeId to, const PeerAddress& address, const Registe
 
 void TopologyRegister::Post(NodeId to, const PeerAddress& address, NodeMessageKind kind,
                             std::string_view payload) {
-  // A node's address may have changed since the topology was written.
-  const auto known_address = addresses_.find(to);
-  events_.send(known_address == addresses_.end() ? address : known_address->second,
-               EncodeNodeMessage({.kind = kind,
-                                  .cluster = voter_.vote().cluster,
-                                  .from = node(),
-                                  .to = to,
-                                  .payload = payload}));
+  std::string message = EncodeNodeMessage({.kind = kind,
+                                           .cluster = voter_.vote().cluster,
+                                           .from = node(),
+                                           .to = to,
+                                           .payload = payload});
+  // A node's address may have changed since the topology was written. But the last sender may also
+  // have been a copy of the node, so both addresses are tried once it has stopped sending.
+  const auto last = addresses_.find(to);
+  if (last == addresses_.end() || last->second == address)
+    return events_.send(address, std::move(message));
+  if (heartbeats_.IsContactOverdue(to)) events_.send(address, message);
+  events_.send(last->second, std::move(message));
 }
 
 Result<void> TopologyRegister::Receive(const PeerAddress& from, std::string_view message) {

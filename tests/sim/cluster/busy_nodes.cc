@@ -224,6 +224,9 @@ class BusyNodes {
     });
   }
 
+  /// Makes a slow script take about a second. A node among many reads its clock far more often.
+  [[nodiscard]] int64_t ScriptTickUs() const { return others_.size() < 30 ? 100 : 25; }
+
   void RunSlowScripts(const Host& host) {
     RespClient client(world_);
     client.patience_ms = 15'000;
@@ -249,7 +252,7 @@ class BusyNodes {
 
   void HandOverDuringScripts() {
     Host& replica = AnyReplica();
-    primary_->tick_us = replica.tick_us = 100;  // scripts take about a second
+    primary_->tick_us = replica.tick_us = ScriptTickUs();
     for (const Host* const host : {primary_, primary_, &replica, world_.Any(others_)}) {
       world_.Spawn([this, host] { RunSlowScripts(*host); });
       for (int i = 0; i < 3; ++i) world_.Spawn([this, host] { LogVisitorsIn(*host); });
@@ -281,7 +284,7 @@ class BusyNodes {
   /// The scripts make the replica fall out of sync again and again.
   void HandOverToScripts() {
     Host& replica = AnyReplica();
-    replica.tick_us = 100;
+    replica.tick_us = ScriptTickUs();
     for (int i = 0; i < 2; ++i) world_.Spawn([&] { ReadInSlowScripts(replica); });
     world_.Spawn([this] {
       RespClient client(world_);

@@ -147,7 +147,7 @@ void RunBusyNodes(size_t more_nodes, uint64_t seeds) {
 }
 
 TEST(ClusterSimTest, BusyNodesAreToldFromDeadOnes) { RunBusyNodes(0, SeedCount(36)); }
-TEST(ManyNodesTest, BusyNodesAreToldFromDeadOnes) { RunBusyNodes(33, SeedCount(12)); }
+TEST(ManyNodesTest, BusyNodesAreToldFromDeadOnes) { RunBusyNodes(33, SeedCount(16)); }
 
 using ClusterWorkloadTest = testing::TestWithParam<const char*>;
 
