@@ -34,8 +34,7 @@ void DetourFinder::Step(const Topology& newest, const TopologyShard& shard,
   if (!watches_) return;
   const TimeMs watched_ms = (now_us - watched_us_) / 1000;
   const TimeMs missed_ms = std::min(since_contact_ms.value_or(watched_ms), watched_ms);
-  // The first contact also needs a connection, whose handshake takes several round trips.
-  searches_ = missed_ms > (since_contact_ms ? 1 : 2) * kUnreachableMs;
+  searches_ = missed_ms > kUnreachableMs;
   if (now_us - asked_us_ < kSearchAgainUs) return;
   asked_us_ = now_us;
   // A primary normally contacts the voters, but not while it waits for former voters' leases to

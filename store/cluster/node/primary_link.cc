@@ -11,6 +11,8 @@ namespace {
 
 constexpr TimeMs kReconnectMs = 50;
 constexpr TimeMs kFarewellMs = 2000;
+// On a slow network, the first probe of a primary may be answered this long after a handshake.
+constexpr TimeMs kNewMs = 500;
 
 }  // namespace
 
@@ -19,7 +21,8 @@ PrimaryLink::PrimaryLink(Scheduler& scheduler, NodeLinks& links, Events events)
       links_(links),
       events_(std::move(events)),
       retry_(scheduler.MakeTimer([this] { Connect(); })),
-      farewell_(scheduler.MakeTimer([this] { former_.reset(); })) {}
+      farewell_(scheduler.MakeTimer([this] { former_.reset(); })),
+      aging_(scheduler.MakeTimer([this] { is_new_ = false; })) {}
 
 void PrimaryLink::SetPrimary(NodeId node, const PeerAddress& address) {
   DCHECK(node != links_.identity().node);  // a node never forwards to itself
@@ -67,7 +70,7 @@ void PrimaryLink::Retire() {
 void PrimaryLink::SetDetour(const PeerAddress& via) {
   // If no client needs the link yet, remember the indirect route to the primary for later.
   if (!is_needed_ && node_ != kNoNode) detour_ = via;
-  if (detour_ || node_ == kNoNode) return;
+  if (detour_ || node_ == kNoNode || (is_new_ && channels_ != nullptr)) return;
   Log(LogLevel::kWarning,
       "The primary {}:{} cannot be reached from here. Clients are forwarded through {}:{}",
       address_.host, address_.port, via.host, via.port);
@@ -112,6 +115,8 @@ void PrimaryLink::Connected(Result<StreamPtr> stream) {
   const ConnectingPtr ended = std::move(connecting_);
   if (!stream) return Lost(stream.error().message);
   last_error_.clear();
+  is_new_ = true;
+  aging_->Start(kNewMs);
   channels_ = Over(*std::move(stream));
   SendLabel();
   events_.up();

@@ -63,6 +63,8 @@ class PrimaryLink {
   const Events events_;
   std::unique_ptr<Timer> retry_;
   std::unique_ptr<Timer> farewell_;
+  std::unique_ptr<Timer> aging_;
+  bool is_new_ = false;  // the handshake is so recent that it proves the primary reachable
   bool is_needed_ = false;
   bool is_abandoned_ = false;
   NodeId node_ = kNoNode;

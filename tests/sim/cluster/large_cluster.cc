@@ -51,7 +51,9 @@ class LargeCluster {
     Measure("failovers while forming", static_cast<int64_t>(world_.count("failover")), 0);
     std::array<size_t, kZones> votes{};
     for (const NodeId voter : topology().voters) ++votes[world_.HostOf(voter)->number % kZones];
-    doomed_zone_ = static_cast<size_t>(std::ranges::max_element(votes) - votes.begin());
+    const auto votes_of_zone = [&votes](const Host* host) { return votes[host->number % kZones]; };
+    doomed_zone_ =
+        std::ranges::max(world_.Hosts(&Host::serves), {}, votes_of_zone)->number % kZones;
     const std::vector<Host*> entries = world_.Hosts([this](Host& host) {
       return !Votes(host) && !host.serves() && host.number % kZones != doomed_zone_;
     });

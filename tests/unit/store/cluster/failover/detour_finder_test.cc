@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <optional>
 #include <vector>
 
 #include "tests/support/manual_clock.h"
@@ -49,17 +48,6 @@ TEST_F(DetourFinderTest, LeadsThroughANodeThatHearsThePrimary) {
   EXPECT_EQ(asked, (std::vector<NodeId>{1, 3}));
   Hear(3, false);  // the primary is dead
   EXPECT_EQ(found, std::vector<NodeId>());
-  Hear(3, true);
-  EXPECT_EQ(found, std::vector<NodeId>{3});
-}
-
-TEST_F(DetourFinderTest, TheFirstContactGetsTimeForAHandshake) {
-  clock.Advance(DetourFinder::kUnreachableMs + 1);
-  finder.Step(topology, topology.shards[0], std::nullopt);
-  Hear(3, true);
-  EXPECT_EQ(found, std::vector<NodeId>());
-  clock.Advance(DetourFinder::kUnreachableMs);
-  finder.Step(topology, topology.shards[0], std::nullopt);
   Hear(3, true);
   EXPECT_EQ(found, std::vector<NodeId>{3});
 }
