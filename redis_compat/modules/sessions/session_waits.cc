@@ -47,9 +47,16 @@ bool IsOwnerDead(const CommandContext& ctx, std::optional<uint32_t> slot) {
   constexpr TimeMs kDeadMs = kOtherShardMs - 500;
   const ClusterControl& cluster = *ctx.server.cluster;
   const Topology& topology = *cluster.topology();
-  if (slot) return UnreachableMs(cluster, topology.OwnerOf(*slot)) >= kDeadMs;
+  // Calls between shards take no detour, so a live replica does not make up for its primary.
+  const auto is_dead = [&cluster](const TopologyShard* shard) {
+    if (shard == nullptr || shard->primary == kNoNode)
+      return UnreachableMs(cluster, shard) >= kDeadMs;
+    return !cluster.IsBusy(shard->primary) &&
+           cluster.LastContact(shard->primary).since_contact_ms >= kDeadMs;
+  };
+  if (slot) return is_dead(topology.OwnerOf(*slot));
   return std::ranges::any_of(topology.shards, [&](const TopologyShard& shard) {
-    return UnreachableMs(cluster, &shard) >= kDeadMs &&
+    return is_dead(&shard) &&
            std::ranges::find(topology.slots, shard.id, &SlotRange::shard) != topology.slots.end();
   });
 }

@@ -197,6 +197,28 @@ TEST(ShutdownSimTest, AStoppingPrimaryBeginsNoFurtherScript) {
   });
 }
 
+TEST(PartitionSimTest, ALoginBetweenTwoCutPrimariesIsRefusedAtOnce) {
+  ExpectNoProblem([](World& world, Host& primary, Host& /*other*/) {
+    Host& own = *world.HostOf(world.topology().shards.front().primary);
+    std::string token = "a-session-id-of-a-framework-";
+    while (world.PrimaryOf(token) != &own) token += 'x';
+    std::string user = "u";
+    while (world.PrimaryOf(user) != &primary) user += 'u';
+    RespClient client(world);
+    client.GoTo(own);
+    client.Insist({"SESSION.PUT", "web", token, ""});
+    world.Cut(own, primary, 10'000);
+    world.Cut(primary, own, 10'000);
+    world.Sleep(6000);
+    if (world.PrimaryOf(user) != &primary || world.PrimaryOf(token) != &own) return;
+    const int64_t sent_ms = world.now_ms();
+    const RespValue reply = client.Ask({"SESSION.ROTATE", token, "USER", user});
+    if (!reply.Says("TRYAGAIN") || world.now_ms() - sent_ms > 1000)
+      world.Problem("the login gets {} after {} ms", reply.Shown(), world.now_ms() - sent_ms);
+    if (!client.Ask({"SESSION.GET", token}).ok()) world.Problem("the session is not readable");
+  });
+}
+
 TEST(ShutdownSimTest, ClusterAwareClientWaitsIfItsNodeStartsDuringAnElection) {
   ExpectNoProblem([](World& world, Host& primary, Host& /*other*/) {
     std::string key = "k";
