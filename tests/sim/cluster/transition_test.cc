@@ -210,7 +210,8 @@ TEST(PartitionSimTest, ALoginBetweenTwoCutPrimariesIsRefusedAtOnce) {
     world.Cut(own, primary, 10'000);
     world.Cut(primary, own, 10'000);
     world.Sleep(6000);
-    if (world.PrimaryOf(user) != &primary || world.PrimaryOf(token) != &own) return;
+    if (world.PrimaryOf(user) != &primary || world.PrimaryOf(token) != &own)
+      return world.Problem("a partial partition has caused a failover");
     const int64_t sent_ms = world.now_ms();
     const RespValue reply = client.Ask({"SESSION.ROTATE", token, "USER", user});
     if (!reply.Says("TRYAGAIN") || world.now_ms() - sent_ms > 1000)
