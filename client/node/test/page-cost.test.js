@@ -11,6 +11,7 @@ const { Sessions } = require('cloakroom-session/core');
 const { MemoryStore } = require('express-session');
 const { newId, slotOf } = require('../lib/ids');
 const { record } = require('../lib/link');
+const { FaultProxy } = require('./proxy');
 const { connect } = require('./server');
 const { call, inTurn, put, read, site, user } = require('./site');
 
@@ -148,6 +149,30 @@ test('the drop-in store reads a session whose names use every ASCII character', 
   const name = String.fromCharCode(...Array(128).keys());
   const ana = await after(put({ userId: 'ana', [name]: 'é' }));
   assert.deepEqual(await ana.run(read), { userId: 'ana', [name]: 'é' });
+});
+
+test('a drop-in page that sends nothing ends in one write, with the usual headers', async (t) => {
+  const ana = await (await site(t, { Store: DropInStore, user })).after(fill, read);
+  let hasEnded;
+  await ana.run((req, res) => void (hasEnded = res.json(1).writableEnded));
+  assert.equal(hasEnded, true);
+  await ana.run((req, res) => void res.end('1'));
+  assert.equal(ana.headers.get('transfer-encoding'), 'chunked');
+});
+
+test('a drop-in save finds the user in what it stores, not in the live object', async (t) => {
+  const { after, store } = await site(t, { Store: DropInStore, user: (data) => data.who?.id });
+  await after(put({ who: { id: 'ana' } }), put({ who: { id: 'ana', toJSON: () => ({}) } }));
+  assert.deepEqual(await store.devices('ana'), []);
+});
+
+test("the drop-in store reads a visitor's session once for her login", async (t) => {
+  const proxy = new FaultProxy();
+  const { after } = await site(t, { Store: DropInStore, user, link: { proxy } });
+  const ana = await after(put({ csrf: 1 }));
+  proxy.commands.length = 0;
+  await ana.run(inTurn((req) => call(req.session, 'regenerate'), put({ userId: 'ana' })));
+  assert.deepEqual(proxy.commands, ['SESSION.LOAD', 'SESSION.DESTROY', 'SESSION.SAVE']);
 });
 
 test("new ids differ, and hash to their user's slot", () => {

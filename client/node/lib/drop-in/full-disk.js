@@ -1,5 +1,6 @@
 // The two saves that do not fail although the server's full disk has refused them.
 'use strict';
+const { DISK_FULL, hasCode } = require('../link');
 const { isUnchanged } = require('./passive');
 const { generationOf } = require('./records');
 
@@ -8,12 +9,14 @@ const { generationOf } = require('./records');
 /** @import { Write } from './save' */
 
 /**
- * Throws the server's error, unless the save has none of the application's changes, or begins
- * Passport's logout.
+ * Throws a save's error, unless the disk is full, and the save has none of the application's
+ * changes or begins Passport's logout.
  * @param {RequestState} request @param {string} id @param {Read | undefined} read
- * @param {Write} write @param {unknown} error @returns {Promise<undefined>}
+ * @param {Pick<Write, 'isOwn' | 'restarts' | 'session'>} write @param {unknown} error
+ * @returns {Promise<undefined>}
  */
 async function settleOnFullDisk(request, id, read, { isOwn, restarts, session }, error) {
+  if (!hasCode(error, DISK_FULL)) throw error;
   const { records } = request;
   // The frameworks save a session to extend it, and a visitor's first one even if it is empty.
   const isRoutine = read?.handle ? !restarts : isOwn || generationOf(session) === id;

@@ -16,11 +16,22 @@ function userIn(session, findUser) {
 }
 
 /**
- * Keeps express-session from saving what a route has changed after its `res.end`.
- * @param {any} session @param {() => void} end
+ * Whether the store may answer express-session's `res.end` synchronously. The response then takes
+ * one write instead of two. Without a length, it would also get other headers than with any store
+ * that answers later.
+ * @param {any} res
  */
-function endWithoutSave(session, end) {
-  const restore = override(session, { save: queueMicrotask });
+const mayEndAtOnce = (res) => Boolean(res?.hasHeader?.('content-length'));
+
+/** @param {() => void} callback */
+const callAtOnce = (callback) => callback();
+
+/**
+ * Keeps express-session from saving what a route has changed after its `res.end`.
+ * @param {any} session @param {any} res @param {() => void} end
+ */
+function endWithoutSave(session, res, end) {
+  const restore = override(session, { save: mayEndAtOnce(res) ? callAtOnce : queueMicrotask });
   try {
     end();
   } finally {
@@ -56,7 +67,7 @@ function saveLoginFirst(req, findUser, requestState) {
       unseal();
       try {
         if (error) replaceWithError(res, error, next);
-        else endWithoutSave(session, () => end.apply(res, args));
+        else endWithoutSave(session, res, () => end.apply(res, args));
       } catch (thrown) {
         res.destroy(thrown);
       }
@@ -65,4 +76,4 @@ function saveLoginFirst(req, findUser, requestState) {
   };
 }
 
-module.exports = { saveLoginFirst, userIn };
+module.exports = { mayEndAtOnce, saveLoginFirst, userIn };

@@ -16,7 +16,7 @@ const { counted, option } = require('../link');
 const { metaOfEarlierLogin } = require('./earlier-logins');
 
 /** @import * as api from '../../index' */
-/** @import { Fields } from '../core/fields' */
+/** @import { Changes, Fields } from '../core/fields' */
 /** @import { Arg } from '../link' */
 
 /**
@@ -90,15 +90,43 @@ function emptyRead(id) {
 }
 
 /**
+ * Updates a snapshot after a save, so that the next one sends only what changes from now on.
+ * @param {Read} read @param {Fields} fields
+ */
+function recordSave(read, fields) {
+  serial++;
+  return Object.assign(read,
+    { fields, ownData: undefined, idle: undefined, time: monotonicNow(), serial });
+}
+
+/** Whether a touch with this timeout would have no effect. @param {Read} read
+ * @param {number} idle */
+const isQuiet = (read, idle) => idle === read.idle && monotonicNow() < Number(read.quietUntil);
+
+/** @param {Fields} old @param {Fields} fields @returns {Changes} */
+const changesBetween = (old, fields) => (
+  new Map(changedNames(old, fields).map((name) => [name, fields.get(name)])));
+
+/**
+ * Whether a merge leaves the fields in their order. It may not with a new field, which the server
+ * puts in its former place if it has had one.
+ * @param {Fields} old @param {Fields} fields
+ */
+function keepsOrder(old, fields) {
+  const names = fields.keys();
+  for (const name of old.keys()) {
+    if (fields.has(name) && name !== names.next().value) return false;
+  }
+  return names.next().done;
+}
+
+/**
  * Builds the options that write only what differs from a snapshot, unless its session has ended.
  * @param {Read} read @param {Fields} fields @returns {Arg[]}
  */
-function changesTo({ handle, fields: old }, fields) {
-  const names = [...fields.keys()];
-  const kept = [...old.keys()].filter((name) => fields.has(name));
-  const keepsOrder = !handle || names.every((name, at) => name === kept[at]);
-  return [...option('IFHANDLE', handle), ...counted('ORDER', keepsOrder ? undefined : names),
-    ...changeOptions(changedNames(old, fields).map((name) => [name, fields.get(name)]))];
+function changesTo({ handle, fields: old }, fields, changes = changesBetween(old, fields)) {
+  const order = !handle || keepsOrder(old, fields) ? [] : counted('ORDER', [...fields.keys()]);
+  return [...option('IFHANDLE', handle), ...order, ...changeOptions([...changes])];
 }
 
 /**
@@ -209,11 +237,15 @@ class Records {
     return (expiresAt - Date.now()) / 1000;
   }
 
+  /** Whether each field is the JSON of one key. @param {Fields} fields */
+  isPlain(fields) {
+    return this.#serializer === JSON && !fields.has(WHOLE);
+  }
+
   /** Returns the session's user, or an empty string if it is anonymous. @param {Fields} fields */
   async userOf(fields) {
     if (!this.hasUser || !fields.size) return '';
-    const isPlain = this.#serializer === JSON && !fields.has(WHOLE);
-    return this.userIn(isPlain ? decode(fields) : await this.decode(fields));
+    return this.userIn(this.isPlain(fields) ? decode(fields) : await this.decode(fields));
   }
 
   /** Returns the same for a decoded session. @param {any} session */
@@ -352,5 +384,6 @@ class Records {
 }
 
 module.exports = {
-  METADATA, Records, changesTo, emptyRead, generationOf, keyOf, overwriteWith, userOption,
+  METADATA, Records, changesBetween, changesTo, emptyRead, generationOf, isQuiet, keyOf,
+  overwriteWith, recordSave, userOption,
 };

@@ -54,6 +54,12 @@ class RequestState {
    */
   expires;
   concurrent = new ConcurrentChanges();
+  /**
+   * The short way for the request's save or touch. The tracker removes it whenever it hands this
+   * state to another call, which may change what the short way takes for granted.
+   * @type {import('./ordinary').OrdinaryRequest | undefined}
+   */
+  ordinary;
 
   /**
    * Creates the state of one request.
@@ -168,13 +174,27 @@ class RequestState {
     // express-session's `regenerate` destroys the session, and the application may then copy its
     // data to the next one. So first find out what has happened to it since the request read it.
     const ownIds = this.req ? ids : [];
-    const found = await Promise.all(ownIds.map((id) => (
-      this.records.findAgain(id, this.reads.get(id)))));
+    const found = await Promise.all(ownIds.map((id) => this.#findBeforeEnd(id)));
     const own = found.find(({ id, user, handle }) => user && this.reads.get(id)?.handle === handle);
     if (own) await this.prepareToLeave(own);
     await end();
     for (const current of found) this.#recordDestroyed(current);
     return null;
+  }
+
+  /**
+   * Reads a session again, unless it was a visitor's. That has no login which a copy could bring
+   * back, and a visitor's data are copied as the request has read them.
+   * @param {string} id
+   */
+  async #findBeforeEnd(id) {
+    const { records } = this;
+    const read = this.reads.get(id);
+    if (records.hasUser && read?.handle && !read.user) {
+      const user = await records.userOf(read.fields).catch(() => undefined);
+      if (user === '') return read;
+    }
+    return records.findAgain(id, read);
   }
 
   /** @param {Read} current the session just before this request destroyed it */

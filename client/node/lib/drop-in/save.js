@@ -23,7 +23,9 @@ const { Reason } = require('../core/reasons');
 const { invariant } = require('../invariant');
 const { hasCode, isRefusedLogin } = require('../link');
 const { metaOfLogin, ownerOf } = require('./owner');
-const { METADATA, changesTo, emptyRead, overwriteWith, userOption } = require('./records');
+const {
+  METADATA, changesTo, emptyRead, overwriteWith, recordSave, userOption,
+} = require('./records');
 
 /** @import { Fields } from '../core/fields' */
 /** @import { Identity } from '../core/impersonator' */
@@ -321,21 +323,18 @@ function dropRefused(kind, save) {
 }
 
 /**
- * Updates the caller's snapshot, so that its next save sends only what changes from now on.
+ * Updates the caller's snapshot.
  * @param {Kind} kind @param {Save} save @param {string} handle @returns {Read}
  */
 function snapshotAfter(kind, save, handle) {
-  const { id, read, base, user, write } = save;
+  const { read, base, user, write } = save;
   // Without a read, an id that the application has passed to `set` may be known to a browser.
   const hasCreated = !base.handle && (Boolean(read) || write.isOwn);
-  return Object.assign(read ?? base, emptyRead(id), {
+  return Object.assign(recordSave(read ?? base, write.fields), {
     handle,
     user: setsUser(kind, save) ? user : base.user,
     actingAs: save.actingAs,
     marker: save.marker,
-    fields: write.fields,
-    ownData: undefined,
-    idle: undefined,
     isNew: base.isNew || write.restarts || hasCreated,
     isRevoked: false,
     seen: handle === base.handle ? base.seen : 0, // A new handle has had no earlier updates.

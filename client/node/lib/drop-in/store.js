@@ -14,16 +14,17 @@ const { RESERVED_KEYS, withExpiry } = require('../express/data');
 const {
   hasStayedPassive, isMarked, markPassive, rememberExpiry, seemsPassive, unmark,
 } = require('../express/passive');
-const { DISK_FULL, hasCode, record, text, unless } = require('../link');
+const { DISK_FULL, record, text, unless } = require('../link');
 const { adopt, completeMeta } = require('./earlier-logins');
 const { checkFastifySession } = require('./fastify-session');
 const { settleOnFullDisk } = require('./full-disk');
 const { keepAlive } = require('./keep-alive');
-const { saveLoginFirst, userIn } = require('./login-first');
+const { mayEndAtOnce, saveLoginFirst, userIn } = require('./login-first');
 const { checkOptions } = require('./options');
+const { OrdinaryRequest } = require('./ordinary');
 const { delayLogin, watchPassport } = require('./owner');
 const { checkPassive, isUnchanged, onFastifySession, withholdCookie } = require('./passive');
-const { METADATA, Records, emptyRead, generationOf, keyOf } = require('./records');
+const { METADATA, Records, emptyRead, generationOf, isQuiet, keyOf } = require('./records');
 const { PassportLogin } = require('./request-state');
 const { saveGeneration, saveSession } = require('./save');
 const { Tracker, reqOf } = require('./tracker');
@@ -120,6 +121,8 @@ class DropInStore extends Store {
   /** @param {string} sid @param {any} session @param {Callback} [callback] */
   set(sid, session, callback) {
     const id = String(sid);
+    const saving = this.#ordinaryOf(id, session)?.save();
+    if (saving) return answer(this.#inTurn(id, () => saving), callback);
     const generation = generationOf(session);
     return answer(this.#save(id, session, async (request, read, write) => {
       if (generation !== undefined) {
@@ -155,6 +158,11 @@ class DropInStore extends Store {
   /** @param {string} sid @param {any} session @param {Callback} [callback] */
   touch(sid, session, callback) {
     const id = String(sid);
+    const ordinary = this.#ordinaryOf(id, session);
+    if (ordinary && !ordinary.needsTouch() && mayEndAtOnce(session.req.res)) {
+      callback?.(null, null);
+      return Promise.resolve(null);
+    }
     const request = this.#tracker.requestOf(session);
     const touching = async () => {
       if (this.#options.disableTouch || this.#options.disableTTL) return null;
@@ -168,13 +176,17 @@ class DropInStore extends Store {
       if (read.lacksMeta && session?.req?.headers) {
         await completeMeta(this.#records, read, session, session.req);
       }
-      const isQuiet = idle === read.idle && monotonicNow() < Number(read.quietUntil);
-      if (!read.handle || isQuiet) return null;
+      if (!read.handle || isQuiet(read, idle)) return null;
       read.idle = undefined;
       await this.#records.save(id, idle, ['IFHANDLE', read.handle]).catch(unless(DISK_FULL));
       return null;
     };
     return answer(touching(), callback);
+  }
+
+  /** The short way waits for no earlier write. @param {string} id @param {any} session */
+  #ordinaryOf(id, session) {
+    return this.#writing.has(id) ? undefined : this.#tracker.ordinaryOf(id, session);
   }
 
   /** @param {string} sid @param {Callback} [callback] */
@@ -249,16 +261,20 @@ class DropInStore extends Store {
       this.#tracker.setSource(session, read);
       return session;
     }
-    const own = this.#tracker.load(req, read);
+    const request = this.#tracker.load(req, read);
+    const own = request.remember(read);
     this.#tracker.setSource(session, own);
     rememberExpiry(req);
     this.#saveLoginFirst(req);
     if (isMarked(req)) this.#withholdCookie(req);
     const { hasLabel, impersonator } = this.#records;
     const needsLogins = own.actingAs || (own.user && (hasLabel || impersonator.hasFunction));
-    if (needsLogins) watchPassport(req, this.#tracker.requestOf(session));
+    if (needsLogins) watchPassport(req, request);
     this.#keepAlive(own, req.res ?? runningScope()?.res,
       { touches: !this.#options.disableTouch, isPassive: () => seemsPassive(req) });
+    if (own === read && OrdinaryRequest.canBegin(this.#records, read, data)) {
+      request.ordinary = new OrdinaryRequest(request, read, data);
+    }
     return session;
   }
 
@@ -465,10 +481,8 @@ class DropInStore extends Store {
     return this.#inTurn(id, async () => {
       const read = request.baseOf(id, source);
       if (read?.lacksMeta && req) await completeMeta(this.#records, read, session, req);
-      const saved = await send(request, read, write).catch((error) => {
-        if (!hasCode(error, DISK_FULL)) throw error;
-        return settleOnFullDisk(request, id, read, write, error);
-      });
+      const saved = await send(request, read, write)
+        .catch((error) => settleOnFullDisk(request, id, read, write, error));
       request.hasLeftFirstSession ||= write.restarts;
       if (isOwn) checkPassive(request, req, id, session);
       if (saved && req) this.#tracker.setSource(session, request.remember(saved));

@@ -22,7 +22,8 @@ const hiddenIn = (session) => Object.getOwnPropertySymbols(session ?? {}).map((a
  * Returns the framework's request that owns a session object, if any.
  * @param {any} session @returns {any}
  */
-const reqOf = (session) => [session?.req, ...hiddenIn(session)].find((value) => value?.headers);
+const reqOf = (session) => (
+  session?.req?.headers ? session.req : hiddenIn(session).find((value) => value?.headers));
 
 /**
  * Returns the running request's context. Outside of a request, returns a context whose start time
@@ -30,6 +31,12 @@ const reqOf = (session) => [session?.req, ...hiddenIn(session)].find((value) => 
  * @param {Read} [read]
  */
 const scopeFor = (read) => runningScope() ?? (read && { start: read.time, outer: currentScope() });
+
+/** Leaves the rest of a request to the long way. @param {RequestState} request */
+function handOver(request) {
+  request.ordinary = undefined;
+  return request;
+}
 
 class Tracker {
   #records;
@@ -43,8 +50,8 @@ class Tracker {
    * @type {WeakMap<object, Read>}
    */
   #parts = new WeakMap();
-  /** The store's state for each framework request. @type {WeakMap<object, RequestState>} */
-  #requests = new WeakMap();
+  /** The property of a framework's request that holds its RequestState. See ../SOURCE.md. */
+  #state = Symbol('request state');
   /**
    * The current request, for calls that pass only an id or a user.
    * @type {AsyncLocalStorage<RequestState>}
@@ -90,23 +97,23 @@ class Tracker {
    * @param {any} req
    */
   enter(req, scope = scopeOf(req, req.res)) {
-    const request = this.#requests.get(req) ?? new RequestState(this.#records, scope, req);
-    this.#requests.set(req, request);
-    this.#running.enterWith(request);
-    return request;
+    req[this.#state] ??= new RequestState(this.#records, scope, req);
+    this.#running.enterWith(req[this.#state]);
+    return handOver(req[this.#state]);
   }
 
   /**
-   * Records the session of an express-session request. Each socket reload counts as a new request.
+   * Returns the state of an express-session request that has loaded a session. Each socket reload
+   * counts as a new request.
    * @param {any} req @param {Read} read
    */
   load(req, read) {
     const isSocket = req.upgrade || !req.socket || req.res?.writableEnded;
-    if (isSocket) this.#requests.delete(req);
+    if (isSocket) req[this.#state] = undefined;
     const request = this.enter(req, isSocket ? newScope(currentScope()) : undefined);
     request.concurrent.forget();
     request.expires = read.expires;
-    return request.remember(read);
+    return request;
   }
 
   /**
@@ -133,15 +140,25 @@ class Tracker {
       const scope = req?.raw ? scopeOf(req.raw) : scopeFor(this.sourceOf(session).read);
       request = new RequestState(this.#records, scope);
     }
-    if (req) this.#requests.set(req, request);
-    return request;
+    if (req) req[this.#state] = request;
+    return handOver(request);
+  }
+
+  /**
+   * Returns the short way for a save or touch, if its request is an ordinary one.
+   * @param {string} id @param {any} session
+   */
+  ordinaryOf(id, session) {
+    /** @type {RequestState['ordinary']} */
+    const ordinary = session?.req?.[this.#state]?.ordinary;
+    return ordinary?.covers(id, session) ? ordinary : undefined;
   }
 
   /** @param {any} session @param {any} req its owner @returns {RequestState | undefined} */
   #knownRequestOf(session, req) {
     const fastifyRequest = hiddenIn(session).map((options) => options?.[READER]).find(Boolean);
     if (fastifyRequest) return fastifyRequest;
-    if (req) return this.#requests.get(req);
+    if (req) return req[this.#state];
     // Ignore a finished request, whose async context a connection or pool may have kept alive.
     const running = this.#running.getStore();
     return running?.req && !running.req.res?.writableEnded ? running : undefined;
@@ -150,7 +167,7 @@ class Tracker {
   /** Returns the Express or Fastify request that is revoking sessions. @param {any} [req] */
   revoker(req) {
     if (req?.session) return this.requestOf(req.session);
-    return this.#requests.get(req) ?? this.#running.getStore() ?? this.requestOf();
+    return handOver(req?.[this.#state] ?? this.#running.getStore() ?? this.requestOf());
   }
 }
 
