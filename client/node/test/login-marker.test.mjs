@@ -34,7 +34,7 @@ async function core(t) {
   const send = (...words) => sender(client)(undefined, words);
   const hasMarker = (id) => send('SESSION.PUT', 'shop', markerOf(id), '', 'XX')
     .then(() => false, (error) => error.code === 'NOSESSION');
-  return { sessions, open, startsSession, visitor, send, hasMarker };
+  return { client, sessions, open, startsSession, visitor, send, hasMarker };
 }
 
 test('the headers tell a background request from a page', () => {
@@ -87,6 +87,23 @@ test('a login stands if the server refuses its marker', async (t) => {
   const ana = await open(id, PAGE);
   await ana.login('ana');
   assert.deepEqual([(await open(ana.id)).user, await hasMarker(id)], ['ana', false]);
+});
+
+// The two commands go out together, so a pool or a retry can deliver the PUT last.
+test('a marker ends up as a tombstone even if its DESTROY overtakes its PUT', async (t) => {
+  const { client, open, visitor, hasMarker } = await core(t);
+  const id = await visitor();
+  const ana = await open(id, PAGE);
+  const sendCommand = client.sendCommand.bind(client);
+  const destroyed = Promise.withResolvers();
+  t.mock.method(client, 'sendCommand', async (args, options) => {
+    if (args[0] === 'SESSION.PUT') await destroyed.promise;
+    const reply = await sendCommand(args, options);
+    if (args[0] === 'SESSION.DESTROY') destroyed.resolve();
+    return reply;
+  });
+  await ana.login('ana');
+  assert.equal(await hasMarker(id), true);
 });
 
 test('a late page that has started a session still joins its duplicate login', async (t) => {

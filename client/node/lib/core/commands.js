@@ -1,7 +1,7 @@
 // Sends the session commands of one namespace, and retries those that are safe to repeat.
 'use strict';
 const { tokenOf } = require('../ids');
-const { record, sender, text, unless } = require('../link');
+const { record, sender, unless } = require('../link');
 const { isLostReply, withRetries } = require('../retry');
 const { AuthAge } = require('./auth-age');
 const { beginsWith } = require('./fields');
@@ -26,7 +26,7 @@ const NOREUSE_AT = 4;
  *     repeat, so the browser is logged in, but this request's changes to the data are lost.
  *   - Another request has stored another id. The retry fails with NOSESSION, and at worst the
  *     server counts it as token reuse.
- * @param {string[]} command
+ * @param {Arg[]} command
  */
 function allowRepeat(command) {
   const refusesRepeat = command[0] === 'SESSION.ROTATE' && command[NOREUSE_AT] === 'NOREUSE';
@@ -111,9 +111,10 @@ class Commands {
    * @param {string} name @param {Arg | undefined} key @param {Arg[]} args
    * @param {Recognize} [recognize] @param {CallOptions} [options]
    */
-  async call(name, key, args, recognize, { login, servesWrite } = {}) {
-    const command = [`SESSION.${name}`, ...args.map(text)];
-    return withRetries(command[0], (failure) => {
+  call(name, key, args, recognize, { login, servesWrite } = {}) {
+    const fullName = `SESSION.${name}`;
+    const command = [fullName, ...args];
+    return withRetries(fullName, (failure) => {
       if (failure && isLostReply(failure)) allowRepeat(command);
       if (!login) return this.#send(key, command, recognize);
       return this.#authAge.send({ ...login, isRetry: Boolean(failure) }, key, command, recognize);

@@ -22,12 +22,15 @@ const markerOf = ({ cookieId, sessions }) => loginMarkerId(sessions.namespace, c
 async function markAnonymousLogin(session) {
   if (session.cookieSession !== CookieSession.ANONYMOUS || session.isBearer) return;
   const marker = markerOf(session);
-  try {
-    await session.sessions.issue('PUT', [marker, '', 'NX', 'IDLE', JUST_REPLACED_MS / 1000]);
-    await session.sessions.onToken('DESTROY', marker);
-  } catch {
-    // The login stands without its marker.
-  }
+  const { sessions } = session;
+  const destroy = () => sessions.onToken('DESTROY', marker);
+  // Both go out in one write. Errors are ignored, because the login stands without its marker.
+  const [put, destroyed] = await Promise.allSettled([
+    sessions.issue('PUT', [marker, '', 'NX', 'IDLE', JUST_REPLACED_MS / 1000]), destroy()]);
+  // The DESTROY can overtake the PUT, in a pool of connections or if only the PUT is repeated.
+  const mayBeLive = put.status === 'fulfilled' && destroyed.status === 'fulfilled'
+    && Number(destroyed.value) === 0;
+  if (mayBeLive) await destroy().catch(() => {});
 }
 
 /**

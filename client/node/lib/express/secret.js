@@ -6,6 +6,8 @@ const { randomBytes } = require('node:crypto');
 const FIXED_ID = 'cloakroom-session: the key for the ids of logins';
 // The text of an error identifies express-session's middleware, even in a minified bundle.
 const IN_MIDDLEWARE = 'secret option required for sessions';
+// Created once, because a stack trace at each login is costly.
+const END_OF_PROBE = new Error('the probe has no session to load');
 
 /** Yields the middlewares of an Express router, and of the routers and routes in it.
  * @param {any} router @returns {Generator<Function>} */
@@ -46,7 +48,7 @@ function signatureFrom(middleware, store, req) {
     },
     // express-session reads `end` after it has hooked `writeHead`, and before it calls the store.
     get end() {
-      throw new Error('the probe has no session to load');
+      throw END_OF_PROBE;
     },
   };
   try {
