@@ -4,7 +4,7 @@
 const { TOKEN_HEADER } = require('../bearer');
 const { guestNameOf } = require('../device');
 const { headersOf, isCacheHeader, isShared, makePrivate } = require('../headers');
-const { hideExpiryIfUnmodified } = require('./hashing');
+const { writeHeadUnmodified } = require('./hashing');
 
 /** @import { Exchange } from './exchange' */
 /** @import { RequestState } from './request-state' */
@@ -46,13 +46,10 @@ function sendHeaders(state, args, writeHead) {
   if (state.isPassive()) ids.assigned = { id: undefined };
   else if (id === core.id) chooseCookie(state);
   const shownId = ids.assigned ? ids.assigned.id : ids.cookieOverride ?? id;
-  const isUnhashed = exchange.loadedFields && shownId === ids.original;
-  const showExpiry = isUnhashed ? hideExpiryIfUnmodified(exchange) : undefined;
+  const send = mayAdjust ? () => adjustCookie(state, writeHead) : writeHead;
   try {
-    if (mayAdjust) return adjustCookie(state, writeHead);
-    return writeHead();
+    return exchange.isUnmodified(shownId) ? writeHeadUnmodified(req.session, send) : send();
   } finally {
-    showExpiry?.();
     ids.cookieOverride = undefined;
     ids.assigned = assigned;
     ids.next = isSaved && core.id ? undefined : next;

@@ -10,7 +10,7 @@ const { applyChanges, changesIn } = require('../core/fields');
 const { enterScope, scopeOf } = require('../core/scope');
 const { mayNeedAdjusting, sendHeaders, withdrawCookieIfLate } = require('./cookie');
 const { hasStoredCookie, isEmpty } = require('./data');
-const { endWithoutSaving, hideExpiryIfUnmodified } = require('./hashing');
+const { endWith, seemModified, writeHeadUnmodified } = require('./hashing');
 const { Ids } = require('./ids');
 const { hasStayedPassive, rememberExpiry, seemsPassive, unmark, wasMarked } = require('./passive');
 const { attachExchange, attachSession } = require('./request');
@@ -37,8 +37,8 @@ class Exchange {
    * @type {Fields | undefined}
    */
   loadedFields;
-  /** What the ordinary request's save has left. @type {Fields | undefined} */
-  savedFields;
+  /** Whether the ordinary request has saved a change. */
+  #hasSavedChanges = false;
 
   /** @param {Site} site @param {any} req @param {Session} core */
   constructor(site, req, core) {
@@ -68,6 +68,13 @@ class Exchange {
     }
     this.#session = this.generateSession();
     this.ids.begin();
+  }
+
+  /** Keeps express-session from hashing the data that `load` gets next. @param {Data} data */
+  stopHashing(data) {
+    if (Object.hasOwn(data, 'toJSON')) return;
+    seemModified(this.ids, this.core.id, data);
+    this.loadedFields = this.core.stored.fields;
   }
 
   /** Gives the request a stored session. @param {Session} core @param {Data} data */
@@ -151,7 +158,7 @@ class Exchange {
     this.#saving = this.core.commitChanges(changes);
     return this.#saving.then(() => {
       this.#saving = undefined;
-      this.savedFields = this.core.stored.fields;
+      this.#hasSavedChanges = true;
       unmark(this.req); // A mark may have come during the save, which has extended the session.
       return this.#handedSave;
     }, () => {
@@ -191,10 +198,20 @@ class Exchange {
     // Pin the session id, so that changes made after `res.end` cannot replace it.
     if (req.session && !ids.provisional) ids.assigned ??= { id: core.id || this.id };
     try {
-      return req.session && site.ending.isSaved ? endWithoutSaving(this, end) : end();
+      if (!req.session || !site.ending.isSaved) return end();
+      return endWith(req, this.isUnmodified(req.sessionID) ? 'touch' : 'set', end);
     } finally {
       site.ending = undefined;
     }
+  }
+
+  /**
+   * Whether express-session takes the session for modified only because it does not hash it.
+   * @param {unknown} id what it finds in `req.sessionID`
+   */
+  isUnmodified(id) {
+    if (!this.loadedFields || id !== this.ids.original) return false;
+    return this.#state ? !this.#state.differsFrom(this.loadedFields) : !this.#hasSavedChanges;
   }
 
   /**
@@ -212,12 +229,7 @@ class Exchange {
     const isOrdinary = this.#isOrdinary() && site.ending?.req === req
       && (core.id ? !mayNeedAdjusting(this, args) : isEmpty(req.session));
     if (!isOrdinary) return sendHeaders(this.handOver(), args, writeHead);
-    const showExpiry = core.id ? hideExpiryIfUnmodified(this) : undefined;
-    try {
-      return writeHead();
-    } finally {
-      showExpiry?.();
-    }
+    return this.isUnmodified(core.id) ? writeHeadUnmodified(req.session, writeHead) : writeHead();
   }
 
   /** Leaves the rest of the request to its RequestState. */

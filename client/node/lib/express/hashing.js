@@ -1,48 +1,41 @@
 // express-session finds changes by hashing the whole session, up to five times in a request. That
-// would parse every value, although the store knows which keys have changed. So for a page that has
-// found its cookie's session, this module keeps express-session from hashing. It decides like this:
+// would parse every value, although the store knows whether anything has changed. It decides:
 //
 //   isModified = originalId !== session.id || originalHash !== hash(session)
-//   at `end`:        calls `session.save` if isModified, and otherwise the store's `touch`
+//   at `end`:        isModified ? session.save() : store.touch()
 //   at `writeHead`:  sets the cookie if rolling || (session.cookie.expires != null && isModified)
 //
-// The store makes the first comparison true, which skips the second, and corrects both results.
+// `seemModified` makes the comparison of the ids true, so the hashes are never compared. The other
+// two functions correct the two decisions. test/page-cost.test.js compares the results with those
+// of express-session's own store.
 'use strict';
-const { changedNames } = require('../core/fields');
-const { keysChangedSince } = require('./data');
 
 /** @import { Callback } from '../answer' */
-/** @import { Data } from '../core/fields' */
-/** @import { Exchange } from './exchange' */
+/** @import { Ids } from './ids' */
 
 const NOTHING_TO_HASH = { value: () => '' };
 
 /**
- * Call it when express-session has loaded a page's session.
- * @param {Exchange} exchange @param {Data} data what `get` has returned, which it hashes next
+ * Spoils the `originalId` and `originalHash` that express-session is about to take.
+ * @param {Ids} ids @param {string} id
+ * @param {object} data what `get` has returned. The application gets a copy, without `toJSON`.
  */
-function stopHashing(exchange, data) {
-  if (Object.hasOwn(data, 'toJSON')) return;
+function seemModified(ids, id, data) {
+  ids.showFirst(Object(id)); // A String object, which equals no string.
   Object.defineProperty(data, 'toJSON', NOTHING_TO_HASH);
-  exchange.ids.showFirst(Object(exchange.core.id)); // A String object, which equals no string.
-  exchange.loadedFields = exchange.core.stored.fields;
 }
 
 /**
- * Runs express-session's `end` without its `save`, which hashes the session. The store gets the
- * usual call, because an application may have replaced its `touch`.
- * @param {Exchange} exchange has saved all changes @param {() => unknown} end
+ * Runs express-session's `end`, and turns its `session.save`, which hashes, into a call of the
+ * store. An application may watch the store's methods, so it is the usual one.
+ * @param {any} req @param {'set' | 'touch'} method @param {() => unknown} end
  */
-function endWithoutSaving(exchange, end) {
-  const { ids, loadedFields, req } = exchange;
+function endWith(req, method, end) {
   const { session, sessionStore: store } = req;
   const { save } = session;
-  Reflect.set(session, 'save', (/** @type {Callback} */ callback) => {
-    const id = req.sessionID;
-    const isUnchanged = loadedFields && id === ids.original && !isModified(exchange);
-    if (isUnchanged) store.touch(id, session, callback);
-    else store.set(id, session, callback);
-  });
+  const callStore = (/** @type {Callback} */ callback) => (
+    store[method](req.sessionID, session, callback));
+  Reflect.set(session, 'save', callStore); // This does not throw if the session is frozen.
   try {
     return end();
   } finally {
@@ -50,37 +43,28 @@ function endWithoutSaving(exchange, end) {
   }
 }
 
-/** @param {string} key */
-const isData = (key) => key !== 'cookie';
-
-/** Whether the data differ from those that were loaded. @param {Exchange} exchange */
-function isModified({ core, loadedFields = new Map(), savedFields, req, site }) {
-  if (!site.ending?.isSaved) return keysChangedSince(loadedFields, req.session).some(isData);
-  const { fields } = core.stored;
-  if (fields === savedFields) return true;
-  return fields !== loadedFields && changedNames(loadedFields, fields).some(isData);
-}
-
 /**
- * Call it right before express-session decides about the cookie of the loaded id. For an unmodified
- * session, its first look at `session.cookie` finds no `expires`. Under `rolling`, it is for
- * `secure` instead.
- * @param {Exchange} exchange @returns {(() => void) | undefined} undoes that
+ * Runs express-session's `writeHead` for an unmodified session, which gets its cookie only under
+ * `rolling`. The store cannot read that option, so it shows a cookie without `expires` instead.
+ * Only the first look at `session.cookie` gets that copy. It is the one for the decision, or under
+ * `rolling` the one for `secure`. The cookie's header and other middleware need the real cookie.
+ * @param {any} session @param {() => unknown} writeHead
  */
-function hideExpiryIfUnmodified(exchange) {
-  const { session } = exchange.req;
+function writeHeadUnmodified(session, writeHead) {
   const { cookie } = session;
-  if (!cookie?.expires || isModified(exchange)) return undefined;
-  const restore = () => {
-    Reflect.defineProperty(session, 'cookie', { value: cookie, writable: true });
+  if (!cookie?.expires) return writeHead();
+  const restore = () => (
+    Reflect.defineProperty(session, 'cookie', { value: cookie, writable: true }));
+  const firstLook = () => {
+    restore();
+    return { ...cookie, expires: null };
   };
-  Reflect.defineProperty(session, 'cookie', {
-    get() {
-      restore();
-      return { secure: cookie.secure };
-    },
-  });
-  return restore;
+  Reflect.defineProperty(session, 'cookie', { get: firstLook });
+  try {
+    return writeHead();
+  } finally {
+    restore();
+  }
 }
 
-module.exports = { endWithoutSaving, hideExpiryIfUnmodified, stopHashing };
+module.exports = { endWith, seemModified, writeHeadUnmodified };

@@ -3,6 +3,7 @@
 'use strict';
 const { promisify } = require('node:util');
 const { extendIfDue } = require('../core/extension');
+const { changedNames } = require('../core/fields');
 const { NOBODY, isNewUser, shownUserOf } = require('../core/impersonator');
 const { warnOfChange } = require('../core/passive');
 const { isBackgroundRequest, isEventStream, noCookie } = require('../headers');
@@ -122,6 +123,16 @@ class RequestState {
     const { core, ids, req } = this;
     if (!isMarked(req) || !req.session) return false;
     return (!core.id || core.id === ids.original) && !this.#isUnsaved();
+  }
+
+  /**
+   * Whether a key other than `cookie` has changed. After the last save, the fields tell that.
+   * @param {import('../core/fields').Fields} loaded
+   */
+  differsFrom(loaded) {
+    const keys = this.site.ending?.isSaved ? changedNames(loaded, this.core.stored.fields)
+      : keysChangedSince(loaded, this.req.session);
+    return keys.some((key) => key !== 'cookie');
   }
 
   /** Starts a new session for a request that has none. */

@@ -20,7 +20,6 @@ const {
   RESERVED_KEYS, defaultMeta, isExpired, secondsOf, snapshot, withExpiry,
 } = require('./data');
 const { Exchange } = require('./exchange');
-const { stopHashing } = require('./hashing');
 const { showingRequests } = require('./middleware');
 const { OldKeys } = require('./old-keys');
 const { isMarked, markPassive, seemsPassive } = require('./passive');
@@ -189,7 +188,7 @@ class CloakroomStore extends expressSession.Store {
     // Only express-session knows its option `resave`, which decides whether it calls `touch`.
     const hasOwnTouch = this.touch === OWN_TOUCH;
     const isPage = exchange.res && !exchange.isSocket;
-    if (isCookiesSession && hasOwnTouch && isPage) stopHashing(exchange, data);
+    if (isCookiesSession && hasOwnTouch && isPage) exchange.stopHashing(data);
     const session = exchange.load(core, data);
     if (core.hasSocketAccess) this.#socketSessions.add(req, core);
     return session;
