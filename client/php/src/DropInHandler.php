@@ -8,6 +8,7 @@ use Cloakroom\DropIn\DeviceCalls;
 use Cloakroom\DropIn\EarlyLogin;
 use Cloakroom\DropIn\Fields;
 use Cloakroom\DropIn\Lock;
+use Cloakroom\DropIn\OrdinaryRequest;
 use Cloakroom\DropIn\Passive;
 use Cloakroom\DropIn\Read;
 use Cloakroom\DropIn\Records;
@@ -28,6 +29,8 @@ use Cloakroom\Native\SessionKeys;
 /**
  * A save handler for existing applications: `session_set_save_handler(new DropInHandler($redis, 'wiki'))`. PHP still
  * controls ids, cookies, lifetimes and output.
+ *
+ * A page begins as an OrdinaryRequest. The first call of request() replaces that with a RequestState.
  */
 final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTimestampHandlerInterface
 {
@@ -37,9 +40,11 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
 
     private static ?self $ofSavePath = null;
 
-    /** The stored sessions. With fromSavePath(), this is unset until the first call of request(). */
+    /** The stored sessions. With fromSavePath(), this is unset until the first call of followSavePath(). */
     private Records $records;
     private ?SavePath $path = null;
+    /** The short path's state. It is null once `$request` is set. */
+    private ?OrdinaryRequest $ordinary = null;
     private ?RequestState $request = null;
     private readonly ?RequestStart $processStart;
     private ?RequestStart $start = null;
@@ -107,6 +112,14 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
 
     public function open(#[\SensitiveParameter] string $path, string $name): bool
     {
+        if ($this->request === null && $this->ordinary === null && \session_status() === \PHP_SESSION_ACTIVE) {
+            $this->followSavePath();
+            $this->start = RequestStart::current($this->processStart);
+            if ($this->start !== null && !(int) Settings::get('locking_enabled')) {
+                $this->ordinary = new OrdinaryRequest($this->records);
+                return true;
+            }
+        }
         $this->request()->discardCopy();
         $this->request->earlyLogin?->settle();
         if ($this->start === null && !self::isRegenerating()) {
@@ -117,10 +130,16 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
 
     public function validateId(#[\SensitiveParameter] string $id): bool
     {
-        $request = $this->request();
         try {
-            $isValid = $this->records->load($id)->handle !== null;
-            $request->rejectedId ??= $isValid ? null : $id;
+            if ($this->ordinary !== null && $this->ordinary->read === null) {
+                $isValid = $this->ordinary->find($id)->handle !== null;
+            } else {
+                $this->request();
+                $isValid = !self::asksForNewId() && $this->records->load($id)->handle !== null;
+            }
+            if (!$isValid) {
+                $this->request()->rejectedId ??= $id;
+            }
             return $isValid;
         } catch (StoreException $e) {
             // Defer the error: after an exception here, PHP would send a new cookie and so log the user out.
@@ -136,6 +155,12 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         if ($failure !== null) {
             throw $failure;
         }
+        if ($this->ordinary !== null && $this->ordinary->read === null) {
+            $text = $this->ordinary->start($id);
+            $this->afterRead($this->ordinary->read, $text);
+            $this->expectLogin($id);
+            return $text;
+        }
         $request = $this->request();
         try {
             if ((int) Settings::get('locking_enabled')) {
@@ -145,9 +170,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
                 }
             }
             $ownId = $request->resolve($id);
-            $text = $request->read($ownId);
-            $this->afterRead($request, $ownId, $text);
-            $this->expectLogin($request, $ownId);
+            $text = $request->read($ownId, isUnused: $request->regeneration !== null && self::asksForNewId());
+            $this->afterRead($request->readOf($ownId), $text);
+            $this->expectLogin($ownId);
             return $text;
         } catch (\Throwable $e) {
             $this->fail($id, $e);
@@ -163,15 +188,19 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
                     return false;
                 }
             }
+            $function = $this->inspectWrite($id, $data);
+            if ($this->closesOrdinary($function) && $this->ordinary->save($data)) {
+                $this->extended = null;
+                return true;
+            }
             $request = $this->request();
-            $isCalledByPhp = $this->inspectWrite($id, $data);
             $request->regeneration?->beforeWrite($id);
             $ownId = $request->resolve($id);
             $isLeft = $this->records->user !== null && self::isRegenerating()
                 && !$this->regeneration()->keep($ownId, $data);
             $request->earlyLogin?->settle($isLeft ? null : $data);
             if (!$isLeft && $this->mustSave($ownId, $data)) {
-                $request->write($ownId, $data, $isCalledByPhp ? $_SESSION : null);
+                $request->write($ownId, $data, $function === null ? null : $_SESSION);
             }
             $this->extended = null;
             return true;
@@ -182,15 +211,20 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
 
     public function updateTimestamp(#[\SensitiveParameter] string $id, string $data): bool
     {
-        $request = $this->request();
         try {
-            $isCalledByPhp = $this->inspectWrite($id, $data);
+            $function = $this->inspectWrite($id, $data);
+            if ($this->closesOrdinary($function)) {
+                $this->extended = null;
+                $this->ordinary->touch();
+                return true;
+            }
+            $request = $this->request();
             $request->regeneration?->beforeWrite($id);
             $ownId = $request->resolve($id);
             if (!$this->mustSave($ownId, $data)) {
                 return true;
             }
-            if ($isCalledByPhp && $request->needsWrite($ownId)) {
+            if ($function !== null && $request->needsWrite($ownId)) {
                 $request->write($ownId, $data, $_SESSION);
             } else {
                 $request->touch($ownId);
@@ -271,7 +305,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     public function beginLogin(): void
     {
         RequestStart::beginLogin(hrtime(true));
-        if ($this->request !== null) {
+        if ($this->request !== null || $this->ordinary !== null) {
             $this->request()->leaveEnded();
         }
     }
@@ -348,6 +382,12 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return $this->records->users()->ended($user);
     }
 
+    /** @param string|null $function the result of inspectWrite() */
+    private function closesOrdinary(?string $function): bool
+    {
+        return $this->ordinary?->read !== null && $function !== null && $function !== 'session_regenerate_id';
+    }
+
     /** Returns whether the session must be saved or extended, now that PHP closes it. */
     private function mustSave(#[\SensitiveParameter] string $id, string $text): bool
     {
@@ -360,44 +400,48 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     }
 
     /** Extends the session that was just read, or prepares a new one, where that is needed. */
-    private function afterRead(RequestState $request, #[\SensitiveParameter] string $id, string $text): void
+    private function afterRead(Read $read, string $text): void
     {
         $isActivity = $this->passive === null;
         if ($isActivity && $text !== '' && (int) Settings::get('early_refresh')) {
-            $request->touch($id);
+            $this->records->touch($read);
             return;
         }
-        if ($isActivity && $request->mayExpireEarly($id) && Caller::staysOpen()) {
+        if ($isActivity && $read->mayExpireEarly() && Caller::find(withOptions: true)->staysOpen()) {
             // Extend the session now: unlike with phpredis, a write cannot revive it if it expires mid-request.
-            $request->extend($id);
-            $this->extended = $request->readOf($id);
+            $this->records->extendAtStart($read);
+            $this->extended = $read;
             return;
         }
         if ($text !== '') {
             return;
         }
-        if ($request->regeneration !== null && self::isRegenerating(extraFrames: 1)) {
-            $request->regeneration->enter($id);
+        if ($this->request?->regeneration !== null && self::isRegenerating(extraFrames: 1)) {
+            $this->request->regeneration->enter($read->id);
         } else {
             Settings::logIgnored($this->path);
         }
     }
 
     /** Lets a page answer a refused login with status 403. */
-    private function expectLogin(RequestState $request, #[\SensitiveParameter] string $id): void
+    private function expectLogin(#[\SensitiveParameter] string $id): void
     {
         if ($this->records->user === null || PHP_SAPI === 'cli') {
             return;
         }
         $this->beforeOutput ??= new AfterDestructors($this->storeLoginBeforeOutput(...));
-        if ($request->regeneration !== null && self::isRegenerating(extraFrames: 1) && $request->lacksUser($id)) {
+        $request = $this->request;
+        if ($request?->regeneration !== null && self::isRegenerating(extraFrames: 1) && $request->lacksUser($id)) {
             $this->earlyLogin()->afterNewId($id);
         }
     }
 
     private function storeLoginBeforeOutput(): void
     {
-        if (session_status() !== PHP_SESSION_ACTIVE || headers_sent() || $this->request === null) {
+        if ($this->ordinary?->read !== null && $this->records->lacksUser($this->ordinary->read)) {
+            $this->leaveShortPath();
+        }
+        if ($this->request === null || session_status() !== PHP_SESSION_ACTIVE || headers_sent()) {
             return;
         }
         $id = $this->request->resolve(session_id());
@@ -431,8 +475,17 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return (string) ($user ?? $this->records->userOf([], $_SESSION ?? []));
     }
 
-    /** Returns the current request's state. A worker may reuse its handler, and a page may change the save path. */
-    private function request(): RequestState
+    private function leaveShortPath(): void
+    {
+        if ($this->ordinary !== null) {
+            $this->request = new RequestState($this->records, $this->start);
+            $this->request->takeOver($this->ordinary);
+            $this->ordinary = null;
+        }
+    }
+
+    /** Gives the handler of fromSavePath() its arguments. A page may change the path. */
+    private function followSavePath(): void
     {
         if ($this === self::$ofSavePath && $this->path?->text !== session_save_path()) {
             $path = new SavePath(session_save_path());
@@ -441,6 +494,13 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             $this->path = $path;
             $this->request = null;
         }
+    }
+
+    /** Returns the current request's state on the long path. A worker may reuse its handler across requests. */
+    private function request(): RequestState
+    {
+        $this->leaveShortPath();
+        $this->followSavePath();
         $start = RequestStart::current($this->processStart);
         if ($this->request === null || $start !== $this->start) {
             $this->passive = $start === $this->start ? $this->passive : null;
@@ -498,23 +558,25 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     }
 
     /**
-     * Returns whether PHP itself called write() or updateTimestamp(), in which case `$data` is the serialized
-     * `$_SESSION`. These methods must call this one directly, because it counts stack frames.
+     * Returns the session function that has called write() or updateTimestamp(), '' at shutdown, or null if that was
+     * not PHP itself. If it was, `$data` is the serialized `$_SESSION`. These methods must call this one directly,
+     * because it counts stack frames.
      *
      * Also schedules a final save for changes made by destructors. At the end of a script, PHP closes a userland
      * handler before destructors run, whereas it closes phpredis afterwards.
      */
-    private function inspectWrite(string $id, string $data): bool
+    private function inspectWrite(string $id, string $data): ?string
     {
         [, $call, $caller] = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 3) + [2 => null];
         if (isset($call['file']) || isset($caller['class']) || !is_array($_SESSION ?? null)) {
-            return false;
+            return null;
         }
         if ($caller !== null && $caller['function'] === 'session_write_close' && !isset($caller['file'])) {
             $this->lastWrite = new AfterDestructors(fn () => $this->writeLast($id, $data));
             $this->awaitsLastWrite = true;
         }
-        return $caller === null || str_starts_with($caller['function'], 'session_');
+        $function = $caller['function'] ?? '';
+        return $function === '' || str_starts_with($function, 'session_') ? $function : null;
     }
 
     /** @param string $written the serialized session that PHP saved before the destructors ran */
@@ -536,6 +598,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
                 return;
             }
             $mayWrite = $this->lock?->allowsWrite() ?? true;
+            $this->leaveShortPath();
             $this->request->regeneration?->beforeWrite($id);
             $ownId = $this->request->resolve($id);
             if ($mayWrite && $this->mustSave($ownId, $text)) {
@@ -550,14 +613,24 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     private static function loadClasses(): void
     {
         require_once __DIR__ . '/DropIn/Fields.php';
+        require_once __DIR__ . '/DropIn/OrdinaryRequest.php';
         require_once __DIR__ . '/DropIn/Read.php';
         require_once __DIR__ . '/DropIn/Records.php';
-        require_once __DIR__ . '/DropIn/RequestState.php';
         require_once __DIR__ . '/DropIn/Settings.php';
         require_once __DIR__ . '/Internal/Connection.php';
         require_once __DIR__ . '/Internal/PhpRedis.php';
         require_once __DIR__ . '/Internal/PhpRedisSettings.php';
         require_once __DIR__ . '/Native/Format.php';
+    }
+
+    /**
+     * Whether session_regenerate_id() itself has called the handler's method. Its new id is then random, and has no
+     * session. A handler that wraps this one may choose other ids.
+     */
+    private static function asksForNewId(): bool
+    {
+        $frame = \debug_backtrace(\DEBUG_BACKTRACE_IGNORE_ARGS, 3)[2] ?? [];
+        return ($frame['function'] ?? '') === 'session_regenerate_id' && !isset($frame['class']);
     }
 
     /**

@@ -4,25 +4,19 @@ declare(strict_types=1);
 
 namespace Cloakroom;
 
-use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\Ids;
-use Cloakroom\Internal\OldKeys;
 use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
-use Cloakroom\Native\AfterDestructors;
 use Cloakroom\Native\ById;
 use Cloakroom\Native\Caller;
-use Cloakroom\Native\Format;
-use Cloakroom\Native\OrdinaryRequest;
-use Cloakroom\Native\Output;
-use Cloakroom\Native\Refusal;
+use Cloakroom\Native\Options;
+use Cloakroom\Native\Paths;
 use Cloakroom\Native\Request;
-use Cloakroom\Native\SessionKeys;
 use Cloakroom\Native\RequestState;
+use Cloakroom\Native\SessionKeys;
 use Cloakroom\Symfony\Bags;
 use Cloakroom\Symfony\HandlerBase;
-use Cloakroom\Symfony\Tokens;
 use Symfony\Component\HttpFoundation\Session\Storage\Proxy\SessionHandlerProxy;
 
 // Every page needs these classes. Autoloading them would add a tenth to the handler's CPU time.
@@ -38,8 +32,10 @@ require_once __DIR__ . '/Internal/Site.php';
 require_once __DIR__ . '/Native/AfterDestructors.php';
 require_once __DIR__ . '/Native/Caller.php';
 require_once __DIR__ . '/Native/Cookie.php';
+require_once __DIR__ . '/Native/Options.php';
 require_once __DIR__ . '/Native/OrdinaryRequest.php';
 require_once __DIR__ . '/Native/Output.php';
+require_once __DIR__ . '/Native/Paths.php';
 require_once __DIR__ . '/Symfony/Bags.php';
 require_once __DIR__ . '/Symfony/HandlerBase.php';
 // RequestStart may already have been loaded by the prepend.php of another copy of this package.
@@ -52,8 +48,6 @@ if (!\class_exists(RequestStart::class, autoload: false)) {
  *
  * The handler accesses `$_SESSION` directly, regardless of `session.serialize_handler`. The arguments that PHP passes
  * are `mixed` because Symfony 5.4 declares no types in the base class.
- *
- * A page begins as an OrdinaryRequest. The first call of longPath() or request() replaces that with a Request.
  *
  * The application may call read(), write(), destroy() and validateId() itself, with the id of any session.
  */
@@ -79,14 +73,7 @@ final class SessionHandler extends HandlerBase implements
     /** @internal Whether strict mode is on only because a handler has enabled it. A page may then choose its id. */
     public static bool $forcedStrict = false;
 
-    private readonly AfterDestructors $lastSave;
-    private readonly ?RequestStart $processStart;
-    /** The REQUEST_TIME_FLOAT of the handler's first request. */
-    private readonly mixed $time;
-    /** The short path's state. It is null once `$request` is set. */
-    private ?OrdinaryRequest $ordinary = null;
-    private ?Request $request = null;
-    private Output $output;
+    private readonly Paths $paths;
 
     /**
      * @param \Redis|\Predis\Client|\Closure $redis the client, or a function that connects it at the first use
@@ -115,8 +102,8 @@ final class SessionHandler extends HandlerBase implements
         ?Takeover $takeOver = null,
         ?\Closure $meta = null,
         int $grace = 30,
-        private readonly bool $chooseIds = true,
-        private readonly int $buffer = 1 << 20,
+        bool $chooseIds = true,
+        int $buffer = 1 << 20,
         ?string $firewall = null,
         bool $splitBags = true,
         bool $recordAddresses = false,
@@ -134,49 +121,27 @@ final class SessionHandler extends HandlerBase implements
             );
         }
         parent::__construct();
-        $this->processStart = RequestStart::ofProcess();
-        $connection = Connection::to($redis);
-        $findDevice = &$this->findDevice;
-        $device = static function () use ($meta, &$findDevice): array {
-            return ($meta ? $meta() : []) + ($findDevice ? $findDevice() : [])
-                + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''];
-        };
-        $this->site = new Site(
-            $connection,
+        $this->site = Options::site(
+            $redis,
             $namespace,
-            static fn (array $fields): mixed => is_string($user)
-                ? $fields[$user] ?? Tokens::user($fields, $firewall)
-                : $user(Bags::join($fields)),
-            static fn (): int => (int) (ini_get('session.cookie_lifetime') ?: ini_get('session.gc_maxlifetime')),
-            $device,
-            error_log(...),
+            $user,
+            $takeOver,
+            $meta,
             $grace,
-            $takeOver === null ? null : $this->oldKeys($takeOver, $connection, $namespace),
-            housekeeping: [Bags::METADATA],
-            address: $recordAddresses ? static fn (): mixed => $device()['ip'] : null,
+            $firewall,
+            $recordAddresses,
+            $secret,
+            $impersonator,
+            $label,
+            $this->findDevice,
+            $this instanceof SessionHandlerProxy,
         );
-        $this->site->secret = $secret ?? '';
-        if ($this instanceof SessionHandlerProxy) {
-            $this->site->customer = static fn (array $fields): ?string => Tokens::customer($fields, $firewall);
-        }
-        if ($impersonator !== null) {
-            $this->site->impersonatorKey = SessionKeys::impersonator($impersonator, $user);
-        }
-        if ($label !== null) {
-            $this->site->label = static fn (array $fields): mixed => is_string($label)
-                ? $fields[$label] ?? Tokens::attribute($fields, $firewall, $label)
-                : $label(Bags::join($fields));
-        }
         // Only in strict mode does PHP let a handler replace an unknown id.
         $isStrict = \filter_var(\ini_get('session.use_strict_mode'), \FILTER_VALIDATE_BOOL);
         if (!$isStrict && \session_status() === \PHP_SESSION_NONE && !\headers_sent()) {
             self::$forcedStrict = \ini_set('session.use_strict_mode', '1') !== false;
         }
-        $this->time = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
-        $this->watchOutput();
-        if (\PHP_SAPI === 'cli' || \PHP_SAPI === 'phpdbg') {
-            $this->longPath();
-        }
+        $this->paths = new Paths($this->site, $chooseIds, $buffer);
     }
 
     /** Marks the request as passive, so that it extends nothing unless it writes. Call it before session_start(). */
@@ -234,13 +199,9 @@ final class SessionHandler extends HandlerBase implements
 
     public function open(mixed $path, mixed $name): bool
     {
-        $caller = Caller::find();
-        if ($this->mayBeOrdinary($caller)) {
-            $this->ordinary = new OrdinaryRequest($this->site, \session_id(), $caller === Caller::SymfonyStart);
-            $isOrdinary = $this->ordinary->find();
-            if (!$isOrdinary) {
-                $this->longPath();
-            }
+        $caller = Caller::find(withOptions: true);
+        if ($this->paths->mayBeOrdinary($caller) && !$this->hasPassiveRoute?->__invoke()) {
+            $this->paths->openOrdinary($caller);
         } elseif ($caller->starts()) {
             $this->request()->beforeStart($caller, $this->requestStart, $this->isPassive());
         }
@@ -251,23 +212,23 @@ final class SessionHandler extends HandlerBase implements
     public function create_sid(): string
     {
         $caller = Caller::find();
-        $state = $this->longPath()->state;
+        $state = $this->paths->long()->state;
         if ($caller->regenerates() && $state !== null) {
             return $state->idChange()->makeId();
         }
         if ($caller->starts()) {
             return $state?->id() ?? Ids::make();
         }
-        $this->request->createdId = Ids::make();
-        return $this->request->createdId;
+        $this->paths->request->createdId = Ids::make();
+        return $this->paths->request->createdId;
     }
 
     public function validateId(#[\SensitiveParameter] mixed $id): bool
     {
-        if ($this->ordinary?->isStarted === false && $id === $this->ordinary->id) {
+        if ($this->paths->ordinary?->isStarted === false && $id === $this->paths->ordinary->id) {
             return true;
         }
-        if ($id !== $this->longPath()->givenId) {
+        if ($id !== $this->paths->long()->givenId) {
             $caller = Caller::find();
             // Outside of session_start(), PHP calls validateId() only to check a new id for collisions.
             if ($caller->regenerates() || $caller === Caller::CreateId) {
@@ -275,8 +236,8 @@ final class SessionHandler extends HandlerBase implements
             }
             return $this->byId()->exists($id);
         }
-        $state = $this->request->find($id);
-        $this->request->state = $state;
+        $state = $this->paths->request->find($id);
+        $this->paths->request->state = $state;
         // Defer errors to read(), because PHP would respond to an exception here by sending a new cookie.
         return $state->failure !== null || $state->id() === $id || $state->hasOldKey;
     }
@@ -284,49 +245,48 @@ final class SessionHandler extends HandlerBase implements
     public function read(#[\SensitiveParameter] mixed $id): string
     {
         $isOwn = $id === \session_id();
-        if ($isOwn && $this->ordinary?->isStarted === false && $this->ordinary->start()) {
-            return $this->afterStart($this->ordinary);
+        $text = $isOwn ? $this->paths->start($id) : null;
+        if ($text !== null) {
+            return $text;
         }
-        if ($this->longPath()->givenId !== null && $isOwn) {
-            return $this->start($id);
-        }
+        $request = $this->paths->long();
         $caller = $isOwn ? Caller::find() : Caller::Application;
         if (!$caller->regenerates()) {
             return $this->byId()->read($id);
         }
-        $this->request->takeId($id);
+        $request->takeId($id);
         if ($caller !== Caller::Invalidate) {
-            $this->request->state->allowLogin();
+            $request->state->allowLogin();
         }
         return '';
     }
 
     public function write(#[\SensitiveParameter] mixed $id, mixed $data): bool
     {
-        $caller = $this->callerFor($id);
+        $caller = $this->paths->callerFor($id);
         if ($caller === Caller::Application) {
             $this->byId()->write($id, $data);
         } elseif ($caller->regenerates()) {
-            $this->longPath()->state->idChange()->leaveId(delete: false);
+            $this->paths->long()->state->idChange()->leaveId(delete: false);
         } else {
-            $this->finish($caller);
+            $this->paths->finish($caller, (string) $data);
         }
         return true;
     }
 
     public function updateTimestamp(#[\SensitiveParameter] mixed $id, mixed $data): bool
     {
-        $caller = $this->callerFor($id);
+        $caller = $this->paths->callerFor($id);
         if ($caller === Caller::Application) {
             return $this->site->call('GET', $id, ['NODATA']) !== null;
         }
-        $this->finish($caller);
+        $this->paths->finish($caller, (string) $data);
         return true;
     }
 
     public function destroy(#[\SensitiveParameter] mixed $id): bool
     {
-        $request = $this->longPath();
+        $request = $this->paths->long();
         $state = $id === session_id() ? $request->states[$id] ?? null : null;
         if ($state === null) {
             if ($id === $request->firstLogin?->id) {
@@ -343,19 +303,7 @@ final class SessionHandler extends HandlerBase implements
 
     public function close(): bool
     {
-        if ($this->state()?->snapshotAtShutdown !== null) {
-            return true;
-        }
-        $caller = Caller::find();
-        if ($caller === Caller::Close || $caller->starts()) {
-            $isSavedOrdinary = $this->ordinary?->isStarted && !$this->ordinary->open;
-            if (!$isSavedOrdinary) {
-                $this->longPath()->abort();
-            }
-            $this->output->release();
-        } elseif ($caller === Caller::Destroy && !ob_get_length()) {
-            $this->output->release();
-        }
+        $this->paths->close();
         return true;
     }
 
@@ -364,199 +312,26 @@ final class SessionHandler extends HandlerBase implements
         return 0;
     }
 
-    /** Whether this is the handler's first session_start(), is for the cookie's id, and extends the session. */
-    private function mayBeOrdinary(Caller $caller): bool
+    protected function request(): Request
     {
-        $id = \session_id();
-        return $this->request === null && $this->ordinary === null
-            && $id === ($_COOKIE[\session_name()] ?? null) && \preg_match(OrdinaryRequest::ID, $id)
-            && $this->time === ($_SERVER['REQUEST_TIME_FLOAT'] ?? null)
-            && ($caller === Caller::SymfonyStart || ($caller === Caller::Start && Caller::staysOpen()))
-            && !$this->hasPassiveRoute?->__invoke();
+        return $this->paths->current();
     }
 
-    /** Fills `$_SESSION` for session_start(), and returns the text that PHP must decode. */
-    private function start(#[\SensitiveParameter] string $id): string
+    protected function isOnLongPath(): bool
     {
-        $request = $this->request;
-        $madeByPhp = $id !== $request->givenId;
-        $request->givenId = null;
-        if ($request->state === null) {
-            if ($madeByPhp) {
-                $request->state = $request->newState();
-            } else {
-                $request->state = $request->find($id);
-            }
-        }
-        $state = $request->state;
-        if ($madeByPhp && !$state->session->isStored()) {
-            $state->session->id = $id;
-            if (ini_get('redis.session.locking_enabled')) {
-                error_log('Cloakroom: redis.session.locking_enabled is ignored: only DropInHandler takes locks');
-            }
-        }
-        try {
-            $state->start($id, $request->headers);
-        } catch (StoreException $e) {
-            Tokens::keepAfterFailedRead();
-            throw $e;
-        }
-        $request->states[$id] = $state;
-        return $this->afterStart($state);
+        return $this->paths->request !== null;
     }
 
-    /** Prepares for the save, and returns the text that PHP must decode. */
-    private function afterStart(OrdinaryRequest|RequestState $state): string
+    protected function forgetState(): void
     {
-        if ($this->chooseIds && !$state->bySymfony && $state->cookie->canSend()) {
-            $this->output->hold($this->buffer);
-        }
-        $this->lastSave ??= new AfterDestructors($this->saveAfterDestructors(...));
-        // The `php_serialize` format replaces $_SESSION with the returned data. Other formats merge into it.
-        return ini_get('session.serialize_handler') === 'php_serialize' ? serialize($_SESSION) : '';
-    }
-
-    /** Identifies who called the handler. PHP only writes its open session, so other ids come from the application. */
-    private function callerFor(string $id): Caller
-    {
-        $phpId = $this->ordinary->id ?? $this->request?->state?->phpId;
-        $isOpen = $id === $phpId && \session_status() === \PHP_SESSION_ACTIVE;
-        return $isOpen ? Caller::find() : Caller::Application;
-    }
-
-    /** Saves and closes the session. At the end of the script, it stays open so that destructors can change it. */
-    private function finish(Caller $caller): void
-    {
-        $state = $this->state();
-        $hasChanges = $state->open
-            || ($state->snapshotAtShutdown !== null && $state->snapshot() !== $state->snapshotAtShutdown);
-        if (!$hasChanges) {
-            return;
-        }
-        $atShutdown = $caller === Caller::Shutdown;
-        $state = $this->save($atShutdown);
-        $state->open = $atShutdown;
-    }
-
-    /**
-     * Saves the changes that destructors made to `$_SESSION`. PHP itself closes the handler either before destructors
-     * run, or too late for an error to change the HTTP status. That late close only saves changes by output callbacks.
-     */
-    private function saveAfterDestructors(): void
-    {
-        $state = $this->state();
-        if (!$state?->open) {
-            return;
-        }
-        $state->open = false;
-        if ($state->snapshotAtShutdown === null || $state->snapshot() !== $state->snapshotAtShutdown) {
-            $this->save(atShutdown: true);
+        if ($this->paths->request !== null || $this->paths->ordinary !== null) {
+            $this->request()->state = null;
         }
     }
 
     private function byId(): ById
     {
         return new ById($this->site);
-    }
-
-    private function oldKeys(Takeover $takeOver, Connection $connection, string $namespace): OldKeys
-    {
-        $decode = static function (string $text): ?array {
-            $data = Format::decode($text);
-            return $data ? Bags::split($data) : $data;
-        };
-        $old = $takeOver->redis ? Connection::to($takeOver->redis) : $connection;
-        return new OldKeys($takeOver, $old, $decode, $connection, $namespace, error_log(...));
-    }
-
-    /** Saves the session, and returns its state. An uncaught error gives the status 500, or 403 for a refused login. */
-    private function save(bool $atShutdown): OrdinaryRequest|RequestState
-    {
-        $this->state()->open = false;
-        try {
-            $isSaved = $this->ordinary?->save();
-            if (!$isSaved) {
-                $this->longPath()->state->save();
-            }
-            $state = $this->state();
-            $state->snapshotAtShutdown = $atShutdown ? $this->ordinary?->savedSnapshot() ?? $state->snapshot() : null;
-            return $state;
-        } catch (\Throwable $e) {
-            if ($atShutdown) {
-                Refusal::is($e) ? Refusal::replacePage() : Request::fail();
-            } elseif (PHP_SAPI !== 'cli' && !Refusal::is($e)) {
-                register_shutdown_function(Request::failAfterFatalError(...));
-            }
-            throw $e;
-        }
-    }
-
-    /** Registers the header callback early, so that the application's own callback can replace it. */
-    private function watchOutput(): void
-    {
-        $beforeHeaders = \PHP_SAPI === 'cli' ? null : $this->beforeHeaders(...);
-        $this->output = new Output($beforeHeaders);
-        if ($beforeHeaders && !\headers_sent()) {
-            \header_register_callback($beforeHeaders);
-        }
-    }
-
-    private function beforeHeaders(): void
-    {
-        if ($this->ordinary?->isStarted && !$this->ordinary->needsNoCookie()) {
-            $this->longPath();
-        }
-        $this->request?->state?->beforeHeaders();
-    }
-
-    private function state(): OrdinaryRequest|RequestState|null
-    {
-        return $this->ordinary ?? $this->request?->state;
-    }
-
-    /** Leaves the short path for good, and returns the state of the handler's latest request. */
-    private function longPath(): Request
-    {
-        if ($this->request === null) {
-            require_once __DIR__ . '/Internal/Session.php';
-            require_once __DIR__ . '/Internal/State.php';
-            require_once __DIR__ . '/Native/Request.php';
-            require_once __DIR__ . '/Native/RequestState.php';
-            $this->request = $this->newRequest($this->time);
-            $ordinary = $this->ordinary;
-            $this->ordinary = null;
-            if ($ordinary !== null) {
-                $this->request->takeOver($ordinary);
-            }
-        }
-        return $this->request;
-    }
-
-    /** Like longPath(), for the current request. A long-lived worker may reuse its handler across requests. */
-    protected function request(): Request
-    {
-        if ($this->longPath()->isOver()) {
-            $this->request = $this->newRequest($_SERVER['REQUEST_TIME_FLOAT'] ?? null);
-            $this->watchOutput();
-        }
-        return $this->request;
-    }
-
-    protected function isOnLongPath(): bool
-    {
-        return $this->request !== null;
-    }
-
-    protected function forgetState(): void
-    {
-        if ($this->request !== null || $this->ordinary !== null) {
-            $this->request()->state = null;
-        }
-    }
-
-    private function newRequest(mixed $time): Request
-    {
-        return new Request($this->site, $this->chooseIds, RequestStart::current($this->processStart), $time);
     }
 
     private function opened(): RequestState
@@ -583,7 +358,7 @@ final class SessionHandler extends HandlerBase implements
 
     private function ownEndsIn(): ?int
     {
-        return Bags::secondsUntilDormant($this->request->state->stored, $this->site);
+        return Bags::secondsUntilDormant($this->paths->request->state->stored, $this->site);
     }
 
     /** Under Symfony's `switch_user`, the calls act on the employee's devices. */
@@ -605,7 +380,7 @@ final class SessionHandler extends HandlerBase implements
 
     private function prepareNewId(): void
     {
-        $this->request->state->idChange()->prepareEndOfCopies();
+        $this->paths->request->state->idChange()->prepareEndOfCopies();
     }
 
     private function sessionKeys(): SessionKeys
@@ -615,11 +390,11 @@ final class SessionHandler extends HandlerBase implements
 
     private function afterUpdate(array $changes): void
     {
-        $this->request->state->afterUpdate($changes);
+        $this->paths->request->state->afterUpdate($changes);
     }
 
     private function clear(): void
     {
-        $this->request->state->clear();
+        $this->paths->request->state->clear();
     }
 }

@@ -12,6 +12,8 @@ use Cloakroom\Internal\Connection;
 final class Read
 {
     public const FIRST_VERSION = 1;
+    /** The shortest idle timeout in any of the server's security policy presets, in seconds. */
+    private const SHORTEST_PRESET = 900;
 
     /** When the session was read, as returned by hrtime(). */
     public readonly int|float $time;
@@ -74,6 +76,34 @@ final class Read
     {
         $latest = $this->latest ?? $this->fields;
         return Changes::apply($fields, Changes::missed($this->fields, $fields, $latest, $this->updated));
+    }
+
+    /**
+     * Makes this the result of saving `$text` to the session that `$before` has read.
+     *
+     * @param Read|null $previous the session of which this is a copy
+     */
+    public function follow(self $before, string $text, ?self $previous = null): void
+    {
+        $this->text = $text;
+        $this->isSession = $before->isSession;
+        $this->isNew = $before->isNew || $before->handle === null;
+        if ($this->handle === $before->handle) {
+            $this->seen = $before->seen;
+            $this->updated = $before->updated;
+            $this->link = $before->link;
+            $this->successor = $before->successor;
+        } else {
+            $this->seen = self::FIRST_VERSION;
+            $this->updated = $previous->updated ?? [];
+        }
+    }
+
+    /** Whether the session will expire noticeably sooner than its full lifetime. */
+    public function mayExpireEarly(): bool
+    {
+        return $this->handle !== null
+            && ($this->quietMs === 0 || ($this->idle < self::SHORTEST_PRESET && $this->idle < Records::lifetime()));
     }
 
     public function needsTouch(int $idle): bool

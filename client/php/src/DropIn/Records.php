@@ -78,6 +78,18 @@ final class Records
     }
 
     /**
+     * Sends the keys that differ from those that were read, and returns as save() does.
+     *
+     * @param array<string> $fields
+     * @param array<string, string> $meta
+     */
+    public function merge(Read $read, array $fields, array $meta = []): ?string
+    {
+        $options = [...Connection::pairs('META', $meta), ...$read->changesTo($fields)];
+        return $this->save($read->id, $options, seen: $read->user === '' ? null : $read->seen);
+    }
+
+    /**
      * Like save(), for the session that was read. It keeps its idle timeout.
      *
      * @param list<string|int> $options
@@ -98,6 +110,24 @@ final class Records
             $this->save($id, $condition, $idle);
         } catch (StoreException $e) {
             $e->throwUnless(StoreException::DISK_FULL);
+        }
+    }
+
+    /** Extends the session that was just read. A quick page then needs no touch() when it closes the session. */
+    public function extendAtStart(Read $read): void
+    {
+        $idle = max($read->idle, self::lifetime());
+        $this->extend($read->id, ['IFHANDLE', $read->handle], $idle);
+        $read->idle = $idle;
+        // The server tracks expiry with a granularity of at most 5% of the idle timeout.
+        $read->quietMs = min(5000, $idle * 50);
+    }
+
+    /** Extends a session, unless that would have no effect. */
+    public function touch(Read $read): void
+    {
+        if ($read->needsTouch(self::lifetime())) {
+            $this->extend($read->id, $read->handle === null ? ['XX'] : ['IFHANDLE', $read->handle]);
         }
     }
 
@@ -140,13 +170,17 @@ final class Records
         return $read->handle === null ? null : intdiv($read->ttlMs, 1000);
     }
 
-    /** Ends a session. Returns false if it is certain that the id had none. */
-    public function destroy(#[\SensitiveParameter] string $id): bool
+    /**
+     * Ends a session. Returns false if it is certain that the id had none.
+     *
+     * @param bool $isInStep whether the session was just read, and the application has sent nothing since
+     */
+    public function destroy(#[\SensitiveParameter] string $id, bool $isInStep = false): bool
     {
         $this->oldKeys?->delete($id);
         $args = ['SESSION.DESTROY', $this->storedId($id), 'NS', $this->namespace];
         try {
-            return $this->connection->call($args) !== 0;
+            return $this->connection->call($args, static fn (mixed $reply): bool => $isInStep && $reply === 1) !== 0;
         } catch (StoreException $e) {
             if (!$e->isLostReply()) {
                 throw $e;
@@ -213,6 +247,16 @@ final class Records
             return '';
         }
         return self::idOf(\is_string($this->user) ? $data[$this->user] ?? null : ($this->user)($data), 'user');
+    }
+
+    /** Whether `$_SESSION` names a user whom the session does not have yet. */
+    public function lacksUser(Read $read): bool
+    {
+        try {
+            return !\in_array($this->userOf([], $_SESSION ?? []), ['', $read->user], true);
+        } catch (\Throwable) {
+            return false; // A save will report the error.
+        }
     }
 
     /** Returns the id that an option has found, or an empty string if there is none. */

@@ -4,14 +4,13 @@ declare(strict_types=1);
 
 namespace Cloakroom\DropIn;
 
-use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Users;
 use Cloakroom\StoreException;
 use Cloakroom\Symfony\Bags;
 
 /**
- * @internal Tracks a request's session reads and writes. Start reading at write().
+ * @internal The reads and writes of a request that is no OrdinaryRequest. Start reading at write().
  *
  * PHP chooses the ids, and may use one again after a logout. So each write names the handle of the session that the
  * request has read, and the server drops it if the id has no session or another one by now.
@@ -20,8 +19,6 @@ final class RequestState
 {
     /** The limit on remembered reads. A process that never starts a session would otherwise collect them forever. */
     private const MAX_READS = 10000;
-    /** The shortest idle timeout in any of the server's security policy presets, in seconds. */
-    private const SHORTEST_PRESET = 900;
 
     /** The last logged-in session that PHP used. A new session for the same user is treated as a copy of it. */
     public ?Read $login = null;
@@ -52,9 +49,21 @@ final class RequestState
     {
     }
 
-    public function read(#[\SensitiveParameter] string $id): string
+    /** Continues a request that has turned out not to be ordinary, as if it had been here from the start. */
+    public function takeOver(OrdinaryRequest $ordinary): void
     {
-        $read = $this->records->load($id);
+        $read = $ordinary->read;
+        if ($read !== null) {
+            $this->reads[$read->id] = $read;
+            $this->login = $read->user === '' ? null : $read;
+            $this->hasExtended = $ordinary->isClosed;
+        }
+    }
+
+    /** @param bool $isUnused whether the id is known to have no session */
+    public function read(#[\SensitiveParameter] string $id, bool $isUnused): string
+    {
+        $read = $isUnused ? new Read($id) : $this->records->load($id);
         $earlier = $this->reads[$id] ?? null;
         $isSameSession = $earlier?->handle === $read->handle;
         // If another request has ended the session since an earlier read, that read stays on record. The page may still
@@ -141,12 +150,7 @@ final class RequestState
     /** Whether `$_SESSION` names a user whom the session `$id` does not have yet. */
     public function lacksUser(#[\SensitiveParameter] string $id): bool
     {
-        $read = $this->reads[$id] ?? null;
-        try {
-            return $read !== null && !\in_array($this->records->userOf([], $_SESSION ?? []), ['', $read->user], true);
-        } catch (\Throwable) {
-            return false; // A save will report the error.
-        }
+        return isset($this->reads[$id]) && $this->records->lacksUser($this->reads[$id]);
     }
 
     /** Whether the session must be written even if PHP considers its data unchanged. */
@@ -155,31 +159,9 @@ final class RequestState
         return isset($this->reads[$id]) && $this->reads[$id]->text === null;
     }
 
-    /** Whether the session that was just read will expire noticeably sooner than its full lifetime. */
-    public function mayExpireEarly(string $id): bool
-    {
-        $read = $this->reads[$id];
-        return $read->handle !== null
-            && ($read->quietMs === 0 || ($read->idle < self::SHORTEST_PRESET && $read->idle < Records::lifetime()));
-    }
-
-    /** Extends the session that was just read. A quick page then needs no touch when it closes the session. */
-    public function extend(#[\SensitiveParameter] string $id): void
-    {
-        $read = $this->reads[$id];
-        $idle = max($read->idle, Records::lifetime());
-        $this->records->extend($id, ['IFHANDLE', $read->handle], $idle);
-        $read->idle = $idle;
-        // The server tracks expiry with a granularity of at most 5% of the idle timeout.
-        $read->quietMs = min(5000, $idle * 50);
-    }
-
     public function touch(#[\SensitiveParameter] string $id): void
     {
-        $read = $this->reads[$id] ?? $this->records->load($id);
-        if ($read->needsTouch(Records::lifetime())) {
-            $this->records->extend($id, $read->handle === null ? ['XX'] : ['IFHANDLE', $read->handle]);
-        }
+        $this->records->touch($this->reads[$id] ?? $this->records->load($id));
     }
 
     /** @param array<mixed>|null $data the decoded session, if available */
@@ -242,7 +224,8 @@ final class RequestState
                 $this->records->renewals()->endSuccessor($id);
             }
             // Of two requests that have both found the login alive, only one ends it.
-            $hasEnded = $this->records->destroy($id);
+            $hasJustRead = $read->fields && $read->handle !== null && !$read->isRevoked && !$isLost;
+            $hasEnded = $this->records->destroy($id, isInStep: $hasJustRead);
             $isLost = $isLost || ($isLogin && !$hasEnded && !$read->isRevoked);
             if ($isLogout && ($isLost || !$isLogin) && $this->records->user !== null) {
                 $isSubstitute = $read->isSession && $read->handle === null;
@@ -289,11 +272,9 @@ final class RequestState
     public function merge(Read $read, array $fields, string $user): ?string
     {
         $device = $read->id === $this->copy?->id ? Users::meta($this->records->meta) : [];
-        $meta = Connection::pairs('META', $read->meta + $device);
-        $seen = $read->user === '' ? null : $read->seen;
         $handle = null;
         try {
-            $handle = $this->records->save($read->id, [...$meta, ...$read->changesTo($fields)], seen: $seen);
+            $handle = $this->records->merge($read, $fields, $read->meta + $device);
         } catch (StoreException $e) {
             self::dropIfRevoked($e);
         }
@@ -309,16 +290,8 @@ final class RequestState
     /** Makes `$saved` the read on which the request's next save builds, in place of `$read`. */
     public function rememberSave(Read $read, Read $saved, string $text, ?Read $previous = null): void
     {
-        $saved->text = $text;
-        if ($saved->handle === $read->handle) {
-            $saved->seen = $read->seen;
-            $saved->updated = $read->updated;
-            [$saved->link, $saved->successor] = [$read->link, $read->successor];
-        } else {
-            $saved->seen = Read::FIRST_VERSION;
-            $saved->updated = $previous->updated ?? [];
-        }
-        $this->remember($saved, isNew: $read->isNew || $read->handle === null);
+        $saved->follow($read, $text, $previous);
+        $this->remember($saved, $saved->isNew);
     }
 
     /** Logs a login that the rule "a revocation refuses earlier logins" has stopped. Throws any other error. */

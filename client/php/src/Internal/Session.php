@@ -81,17 +81,19 @@ final class Session
     /**
      * @param string|null $cookieId the id that came with the request
      * @param self|null $firstLogin the logged-in session that the request used before it switched sessions
+     * @param string|null $newId without `$cookieId`, the id to use instead of a random one
      */
     public function __construct(
         public readonly Site $site,
         public readonly ?string $cookieId = null,
         public ?self $firstLogin = null,
         ?RequestStart $start = null,
+        #[\SensitiveParameter] ?string $newId = null,
     ) {
         $this->state = State::New;
         $this->start = $start ?? new RequestStart(hrtime(true));
         $this->record = new Record();
-        $this->id = $cookieId === null ? Ids::make() : '';
+        $this->id = $cookieId === null ? $newId ?? Ids::make() : '';
     }
 
     public function login(): Login

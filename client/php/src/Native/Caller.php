@@ -18,6 +18,8 @@ enum Caller
     case Start;
     /** Symfony's storage called session_start(), with no other handler in between. */
     case SymfonyStart;
+    /** session_start() with `read_and_close`, which polls without extending a session. */
+    case ReadAndClose;
     case Reset;
     case Regenerate;
     /** Symfony's invalidate() called session_regenerate_id(). */
@@ -30,12 +32,16 @@ enum Caller
     case Application;
 
     /** How many stack frames to search. This allows for several wrapping handlers. */
-    private const SEARCHED_FRAMES = 16;
+    private const SEARCHED_FRAMES = 17;
 
-    /** Identifies the caller from the stack. SymfonyStart is only detected if a handler method calls this directly. */
-    public static function find(): self
+    /**
+     * Identifies the caller from the stack. SymfonyStart is only detected if a handler method calls this directly.
+     *
+     * @param bool $withOptions whether to tell ReadAndClose from Start, which copies the arguments of all frames
+     */
+    public static function find(bool $withOptions = false): self
     {
-        $frames = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, self::SEARCHED_FRAMES);
+        $frames = \debug_backtrace($withOptions ? 0 : \DEBUG_BACKTRACE_IGNORE_ARGS, self::SEARCHED_FRAMES);
         foreach ($frames as $at => $frame) {
             $caller = isset($frame['class']) ? null : self::ofFunction($frames, $at);
             if ($caller !== null) {
@@ -47,20 +53,15 @@ enum Caller
         return $isCalledByScript ? self::Application : self::Shutdown;
     }
 
-    /** Whether session_start() is running without `read_and_close`, which polls without extending a session. */
-    public static function staysOpen(): bool
+    /** Whether this is a session_start() that extends the session. Only find() with options can tell. */
+    public function staysOpen(): bool
     {
-        foreach (debug_backtrace(0, self::SEARCHED_FRAMES + 1) as $frame) {
-            if ($frame['function'] === 'session_start' && !isset($frame['class'])) {
-                return empty($frame['args'][0]['read_and_close']);
-            }
-        }
-        return false;
+        return $this === self::Start || $this === self::SymfonyStart;
     }
 
     public function starts(): bool
     {
-        return $this === self::Start || $this === self::SymfonyStart || $this === self::Reset;
+        return $this->staysOpen() || $this === self::ReadAndClose || $this === self::Reset;
     }
 
     public function regenerates(): bool
@@ -76,9 +77,11 @@ enum Caller
     private static function ofFunction(array $frames, int $at): ?self
     {
         return match ($frames[$at]['function']) {
-            'session_start' => $at === 2 && ($frames[3]['class'] ?? '') === NativeSessionStorage::class
-                ? self::SymfonyStart
-                : self::Start,
+            'session_start' => match (true) {
+                $at === 2 && ($frames[3]['class'] ?? '') === NativeSessionStorage::class => self::SymfonyStart,
+                empty($frames[$at]['args'][0]['read_and_close']) => self::Start,
+                default => self::ReadAndClose,
+            },
             'session_reset' => self::Reset,
             'session_regenerate_id' => self::isInvalidate($frames[$at + 3] ?? []) ? self::Invalidate : self::Regenerate,
             'session_create_id' => self::CreateId,

@@ -16,6 +16,7 @@ final class Cookie
 
     private readonly string $name;
     private readonly bool $enabled;
+    private readonly string $pattern;
 
     public function __construct()
     {
@@ -78,7 +79,10 @@ final class Cookie
             $value .= '; expires=' . gmdate('D, d M Y H:i:s', time() + $lifetime) . " GMT; Max-Age=$lifetime";
             $lines = preg_replace('/; *(expires|max-age)=[^;]*/i', '', $lines);
         }
-        $this->replace(preg_replace('/=[^;]*/', $value, $lines, 1));
+        $new = preg_replace('/=[^;]*/', $value, $lines, 1);
+        if ($lifetime !== null || $new !== $lines) {
+            $this->replace($new);
+        }
     }
 
     public function withdraw(): void
@@ -131,7 +135,7 @@ final class Cookie
     /** Matches a header that sets the cookie, but not one by which the application deletes it. */
     private function pattern(): string
     {
-        return '/^(?i:Set-Cookie): ' . preg_quote($this->name, '/') . '=(?!deleted;)([^;]+)/';
+        return $this->pattern ??= '/^(?i:Set-Cookie): ' . preg_quote($this->name, '/') . '=(?!deleted;)([^;]+)/';
     }
 
     /** @param array<string> $lines the headers that replace those that match the pattern */

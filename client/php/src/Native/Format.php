@@ -81,9 +81,9 @@ final class Format
         $values = [];
         while ($at < $end) {
             if ($format === 'php') {
-                $length = \strcspn($text, '|', $at);
-                $name = \substr($text, $at, $length);
-                $at += $length + 1;
+                $bar = \strpos($text, '|', $at);
+                $name = $bar === false ? null : \substr($text, $at, $bar - $at);
+                $at = $bar + 1;
             } else {
                 $name = self::takeName($text, $at, $format);
             }

@@ -14,7 +14,7 @@ use Cloakroom\Symfony\Tokens;
  * @internal The short path of nearly every page: the cookie's session exists, and keeps its user, id and lifetime.
  *
  * The page takes the steps find(), start() and save(). A step returns false if it sees anything else, and never decides
- * what that means. The handler then passes this object to Request::takeOver(), and repeats the step there.
+ * what that means. Paths then passes this object to Request::takeOver(), and repeats the step there.
  */
 final class OrdinaryRequest
 {
@@ -78,8 +78,12 @@ final class OrdinaryRequest
         return true;
     }
 
-    /** Sends the changed keys, if there are any. The page must have left the user and the cookie alone. */
-    public function save(): bool
+    /**
+     * Sends the changed keys, if there are any. The page must have left the user and the cookie alone.
+     *
+     * @param string|null $text `$_SESSION` as PHP has serialized it, '' if it will not, or null if that is yet to come
+     */
+    public function save(?string $text): bool
     {
         $site = $this->site;
         $old = $this->record;
@@ -89,7 +93,7 @@ final class OrdinaryRequest
         if (!$isOrdinary) {
             return false;
         }
-        $fields = $site->codec->encode($data);
+        $fields = $this->encode($data, $text);
         if ($fields == $old->fields) {
             return true;
         }
@@ -122,15 +126,34 @@ final class OrdinaryRequest
     }
 
     /** @return array<mixed> the encoded data and the lifetime, as in RequestState */
-    public function snapshot(): array
+    public function snapshot(string $text): array
     {
-        return [$this->site->codec->encode($_SESSION ?? []), $this->record->lifetime];
+        return [$this->encode($_SESSION ?? [], $text), $this->record->lifetime];
     }
 
     /** @return array<mixed> the snapshot() right after save(), which has encoded the data already */
     public function savedSnapshot(): array
     {
         return [$this->record->fields, $this->record->lifetime];
+    }
+
+    /**
+     * Encodes the data, without serializing the arrays that the page has left alone. PHP serializes those anyway when
+     * it closes the session, and its text then shows the few changes that a comparison misses.
+     *
+     * @param array<mixed> $data
+     * @return array<string>
+     */
+    private function encode(array $data, ?string $text): array
+    {
+        $unchanged = $this->site->codec->identicalArrays($data);
+        foreach ($text === null ? [] : $unchanged as $key => $field) {
+            $at = \strpos($text, "$key|a:");
+            if ($at === false || \substr_compare($text, $field, $at + \strlen("$key|"), \strlen($field)) !== 0) {
+                unset($unchanged[$key]);
+            }
+        }
+        return $this->site->codec->encode($data, $unchanged);
     }
 
     /** @param array<mixed> $data */

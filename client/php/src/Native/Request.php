@@ -11,6 +11,7 @@ use Cloakroom\Internal\Site;
 use Cloakroom\SessionHandler;
 use Cloakroom\StoreException;
 use Cloakroom\Symfony\Bags;
+use Cloakroom\Symfony\Tokens;
 
 /** @internal An HTTP request that is no OrdinaryRequest: a RequestState for each session that PHP has used. */
 final class Request
@@ -85,20 +86,13 @@ final class Request
         }
         $this->start = $start ?? $this->start;
         $this->startsPassive = $isPassive;
-        $this->readOptions = $caller === Caller::Start && !Caller::staysOpen() ? ['NOTOUCH'] : [];
+        $this->readOptions = $caller === Caller::ReadAndClose ? ['NOTOUCH'] : [];
         // A worker that does not report its requests may serve another one at each session_start().
         $this->isPassive = $this->isPassive && $this->start !== null;
         $this->givenId = session_id();
         $this->state = null;
         $this->unusedRead = null;
         $this->headers = headers_list();
-    }
-
-    public function newState(#[\SensitiveParameter] ?string $cookieId = null): RequestState
-    {
-        $session = new Session($this->site, $cookieId, $this->firstLogin, $this->start);
-        $session->isPassive = $this->startsPassive;
-        return new RequestState($session, $this->chooseIds && !$this->bySymfony, $this->bySymfony);
     }
 
     /** Loads the session for an id that the client or the application supplied. A store's error is deferred. */
@@ -123,6 +117,28 @@ final class Request
         } catch (StoreException $e) {
             $state->failure = $e;
         }
+        return $state;
+    }
+
+    /** Fills `$_SESSION` for session_start(). */
+    public function start(#[\SensitiveParameter] string $id): RequestState
+    {
+        $madeByPhp = $id !== $this->givenId;
+        $this->givenId = null;
+        $state = $this->state ??= $madeByPhp ? $this->newState(newId: $id) : $this->find($id);
+        if ($madeByPhp && !$state->session->isStored()) {
+            $state->session->id = $id;
+            if (ini_get('redis.session.locking_enabled')) {
+                error_log('Cloakroom: redis.session.locking_enabled is ignored: only DropInHandler takes locks');
+            }
+        }
+        try {
+            $state->start($id, $this->headers);
+        } catch (StoreException $e) {
+            Tokens::keepAfterFailedRead();
+            throw $e;
+        }
+        $this->states[$id] = $state;
         return $state;
     }
 
@@ -157,6 +173,15 @@ final class Request
             header_remove('Location');
             header(($_SERVER['SERVER_PROTOCOL'] ?? 'HTTP/1.1') . ' 500 Internal Server Error', true, 500);
         }
+    }
+
+    private function newState(
+        #[\SensitiveParameter] ?string $cookieId = null,
+        #[\SensitiveParameter] ?string $newId = null,
+    ): RequestState {
+        $session = new Session($this->site, $cookieId, $this->firstLogin, $this->start, $newId);
+        $session->isPassive = $this->startsPassive;
+        return new RequestState($session, $this->chooseIds && !$this->bySymfony, $this->bySymfony);
     }
 
     /** Reads a session for the first time. Returns the state to use, which is another if `$id` has no session. */
@@ -195,12 +220,7 @@ final class Request
                 return $state;
             }
         }
-        if (!$this->isOwnId($id)) {
-            return $state;
-        }
-        $own = $this->newState();
-        $own->session->id = $id;
-        return $own;
+        return $this->isOwnId($id) ? $this->newState(newId: $id) : $state;
     }
 
     /** Whether the application has made this id, as in `session_id(session_create_id())`. */
