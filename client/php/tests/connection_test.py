@@ -66,6 +66,19 @@ class Connections(Pages):
                     try {{ session_start(); }}
                     catch (Cloakroom\\StoreException) {{ return 'failed'; }}"""), "failed")
 
+    def test_late_reply_to_the_application_is_neither_a_secret_nor_a_logout(self) -> None:
+        self.place.call("SET", "text", "x" * 43)
+        for late, call, expected in (("'GET', 'text'", "$site->users()->secretOf('id')",
+                                      self.place.call("SESSION.SECRET", "shop", "id").decode()),
+                                     ("'EXISTS', 'text'", "$site->destroy('id')", False)):
+            with self.subTest(late), self.app.tap.spoiling(Fault.LATE, 0, 30):
+                self.assertEqual(self.page(f"""$redis = new Redis();
+                    $redis->connect('127.0.0.1', {self.app.tap.port}, 30, null, 0, 0.1);
+                    try {{ $redis->rawCommand({late}); }} catch (RedisException) {{}}
+                    $redis->setOption(Redis::OPT_READ_TIMEOUT, 30);
+                    $site = (new Cloakroom\\SessionHandler($redis, 'shop'))->site;
+                    return {call};"""), expected)
+
     def test_unread_nil_reply_does_not_leak_a_session_without_an_id_digest(self) -> None:
         self.place.call("SESSION.PUT", "shop", "a" * 26, "ana", "FIELDS", 1, "pin", 7)
         self.assertEqual(self.page(f"""require 'Predis/autoload.php';

@@ -26,8 +26,11 @@ final class Ids
         #[\SensitiveParameter] array $parts,
     ): string {
         $round = 0;
-        return self::inSlotOf($owner, '', 38, static function () use ($secret, $owner, $parts, &$round): string {
-            return hash_hmac('sha384', serialize(['cloakroom id', $round++, $owner, $parts]), $secret, true);
+        $keyed = hash_init('sha384', HASH_HMAC, $secret);
+        return self::inSlotOf($owner, '', 38, static function () use ($keyed, $owner, $parts, &$round): string {
+            $hmac = clone $keyed;
+            hash_update($hmac, serialize(['cloakroom id', $round++, $owner, $parts]));
+            return hash_final($hmac, true);
         });
     }
 
@@ -82,11 +85,12 @@ final class Ids
     private static function crc(string $text): int
     {
         $crc = 0;
-        foreach (unpack('C*', $text) as $byte) {
-            // The eight steps of a byte at once, for the polynomial's bits 12, 5 and 0.
-            $top = $crc >> 8 ^ $byte;
-            $top ^= $top >> 4;
-            $crc = ($crc << 8 ^ $top << 12 ^ $top << 5 ^ $top) & 0xffff;
+        // A leading zero byte does not change this CRC.
+        foreach (unpack('n*', \strlen($text) % 2 ? "\0$text" : $text) as $word) {
+            // Divides 16 bits at once by the polynomial. The remainder follows from its bits 12, 5 and 0.
+            $crc ^= $word;
+            $quotient = $crc ^ $crc >> 4 ^ $crc >> 8 ^ $crc >> 11 ^ $crc >> 12;
+            $crc = ($quotient << 12 ^ $quotient << 5 ^ $quotient) & 0xffff;
         }
         return $crc;
     }

@@ -142,7 +142,7 @@ final class Login
     /** Whether another request has ended this request's login. Asks the server, unless the answer is known. */
     public function hasEnded(): bool
     {
-        if ($this->guard === LoginGuard::AskServer && $this->session->user !== '') {
+        if ($this->asksServer()) {
             $isLive = $this->isLive();
             if (!$isLive) {
                 $this->markEnded();
@@ -204,9 +204,13 @@ final class Login
         }
     }
 
-    /** Checks for a concurrent logout before this request ends the session, after which the check is impossible. */
-    public function beforeOwnEnd(): void
+    /**
+     * Checks for a concurrent logout before this request ends the session, after which the check is impossible. Returns
+     * whether it has asked the server, and found the session.
+     */
+    public function beforeOwnEnd(): bool
     {
+        $asks = $this->asksServer();
         try {
             $hasEnded = $this->hasEnded();
         } catch (StoreException) {
@@ -214,6 +218,7 @@ final class Login
             $hasEnded = true;
         }
         $this->guard = $hasEnded ? LoginGuard::Refuse : LoginGuard::Allow;
+        return $asks && !$hasEnded;
     }
 
     /**
@@ -265,7 +270,7 @@ final class Login
         RequestStart|int|null $since,
     ): void {
         $session = $this->session;
-        $isJoined = $this->joinDuplicate($user, $data, $id);
+        $isJoined = !$this->rotatesFirst() && $this->joinDuplicate($user, $data, $id);
         if ($isJoined) {
             return;
         }
@@ -282,7 +287,7 @@ final class Login
         if ($isRotated) {
             return;
         }
-        // The duplicate may have rotated the session between this request's first look and its own attempt.
+        // The rotation may have failed because the duplicate's came first.
         $isJoined = $this->joinDuplicate($user, $data, $id);
         if ($isJoined) {
             return;
@@ -290,6 +295,17 @@ final class Login
         // A derived id may only continue the cookie's session. A new session gets a random one.
         $newId = $this->isDerived($id) ? $session->makeId($user) : $id;
         $this->startNewSession($user, $data, $newId);
+    }
+
+    /**
+     * Whether the login's first command rotates the cookie's anonymous session. That fails harmlessly if a duplicate
+     * was faster, so the login need not look for one beforehand.
+     */
+    private function rotatesFirst(): bool
+    {
+        $session = $this->session;
+        return $session->state === State::Anonymous && $session->id === $session->cookieId
+            && $session->firstLogin === null && $this->guard !== LoginGuard::Refuse && !$this->secrets;
     }
 
     /**
@@ -472,6 +488,11 @@ final class Login
     public function isDerived(#[\SensitiveParameter] string $id): bool
     {
         return $this->duplicate?->id === $id;
+    }
+
+    private function asksServer(): bool
+    {
+        return $this->guard === LoginGuard::AskServer && $this->session->user !== '';
     }
 
     /** Returns the time for the rule "a revocation refuses earlier logins". */

@@ -48,8 +48,9 @@ final class Logout
         $session = $this->session;
         $session->isPassive = false;
         $id = null;
+        $hasJustRead = false;
         if ($session->isStored()) {
-            $session->login()->beforeOwnEnd();
+            $hasJustRead = $session->login()->beforeOwnEnd();
             $id = $session->id;
         } elseif ($session->cookieWasReplaced) {
             // An id that was just replaced still ends its session, unless a login has replaced it.
@@ -59,18 +60,18 @@ final class Logout
             $session->reset();
             return;
         }
-        $hadSession = $this->destroy($id);
+        $hadSession = $this->destroy($id, $hasJustRead);
         $this->explainLogout($id);
         // If nothing has ended, another request may have logged in, and its cookie must stay.
         $session->reset(cookieWasReplaced: !$hadSession);
     }
 
     /** Ends the request's session, and returns whether there was one. */
-    private function destroy(#[\SensitiveParameter] string $id): bool
+    private function destroy(#[\SensitiveParameter] string $id, bool $hasJustRead = false): bool
     {
         $session = $this->session;
         if ($session->unresumedSecret === null) {
-            return $session->site->destroy($id, isOwn: true);
+            return $session->site->destroy($id, isOwn: true, isInStep: $hasJustRead);
         }
         (new Remembered($session))->forget($session->unresumedSecret);
         return true;

@@ -237,12 +237,13 @@ final class Site
      * Ends the session of an id, and returns whether there was one.
      *
      * @param bool $isOwn whether the request has read that session. The id then counts as no reuse if it was replaced.
+     * @param bool $isInStep whether it has just done so, and the application has sent nothing since
      */
-    public function destroy(#[\SensitiveParameter] string $id, bool $isOwn = false): bool
+    public function destroy(#[\SensitiveParameter] string $id, bool $isOwn = false, bool $isInStep = false): bool
     {
         $this->oldKeys?->delete($id);
         $args = ['SESSION.DESTROY', $id, ...($isOwn ? ['FOLLOW'] : []), 'NS', $this->namespace];
-        return $this->connection->callWithRetry($args) > 0;
+        return $this->connection->callWithRetry($args, static fn (mixed $reply): bool => $isInStep && $reply === 1) > 0;
     }
 
     /**
