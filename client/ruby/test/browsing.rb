@@ -88,16 +88,19 @@ module Browsing
       error = errors.values_at(*args).compact.first
       error ? raise(Redis::CommandError, error) : real.call(*args)
     end
-    @redis.stub(:call, picky, &block)
+    sending_with(picky, &block)
   end
 
   # Returns the commands that are sent during the block.
   def commands(&block)
     real = @redis.method(:call)
     sent = []
-    @redis.stub(:call, ->(*args) { (sent << args) && real.call(*args) }, &block)
+    sending_with(->(*args) { (sent << args) && real.call(*args) }, &block)
     sent
   end
+
+  # During the block, +sender+ gets each command, even those of a pipeline.
+  def sending_with(sender, &block) = @redis.stub(:pipelined, nil, @redis) { @redis.stub(:call, sender, &block) }
 
   def warnings
     @env = { "rack.logger" => Logger.new(log = StringIO.new) }

@@ -60,6 +60,14 @@ module DuplicateLoginCases
     end
   end
 
+  def test_marker_takes_one_round_trip_except_with_an_old_client
+    fill_cart
+    pipeline = Minitest::Mock.new
+    2.times { pipeline.expect(:call, nil) { |_, *args| args.any?(/~login:/) } } if Redis::VERSION.to_i >= 5
+    @redis.stub(:pipelined, nil, pipeline) { log_in }
+    assert_mock pipeline
+  end
+
   def test_login_succeeds_without_its_marker
     old = fill_cart
     marker = "~login:#{Digest::SHA256.hexdigest("#{@client.namespace}\0#{old}")}{#{old}}"

@@ -25,7 +25,7 @@ module Cloakroom
       def seconds_ago = message[/\d+/].to_i / 1000.0
     end
 
-    # Sends commands through a Redis or a pool. Its three methods differ in what happens when a reply is lost: #once
+    # Sends commands through a Redis or a pool. Three methods differ in what happens when a reply is lost: #once
     # never resends the command, #call resends it unless it has timed out slowly, and #insist resends it even then.
     # Outage sets the bounds. The Redis client's own retries are off, because they would multiply these.
     class Connection
@@ -70,6 +70,16 @@ module Cloakroom
 
       # Sends an idempotent command, and resends it during a short outage.
       def call(*args) = @outage.outlast(UNCERTAIN) { execute(args) { |redis, bytes| redis.call(*bytes) } }
+
+      # Like #call, for commands that need no reply. Where the client allows it, they share one round trip, so each may
+      # run even if an earlier one fails.
+      def call_all(*commands)
+        @outage.outlast(UNCERTAIN) do
+          execute(commands.flatten) do |redis|
+            pipelined(redis) { |pipeline| commands.each { |args| pipeline.call(*binary(args)) } }
+          end
+        end
+      end
 
       # Sends a command at most once. A PING goes first on the same connection, and is repeated until one works.
       def once(*args)
@@ -121,6 +131,11 @@ module Cloakroom
 
       # Both redis-rb 4's option +cluster+ and the gem redis-clustering ignore +without_reconnect+.
       def cluster_aware?(redis) = redis.is_a?(Redis) && redis._client.class.name.to_s.start_with?("Redis::Cluster")
+
+      # A pipeline of redis-rb 4 ignores +without_reconnect+, and that of a cluster may reorder its commands.
+      def pipelined(redis, &block)
+        redis.instance_of?(Redis) && Redis::VERSION.to_i >= 5 ? redis.pipelined(&block) : yield(redis)
+      end
 
       # The option that tells the server when a login +began+. A PING connects first, or the age would lack that time.
       def login_time(redis, began)

@@ -38,9 +38,11 @@ module Cloakroom
 
       # Derives an id from +parts+, in the cluster slot of +slot_key+. Without +secret+, it looks like a generated one.
       def self.derive(secret, parts, slot_key)
+        quoted = parts.map { |part| part.to_s.b.dump }.join(" ")
+        hmac = OpenSSL::HMAC.new(secret, "SHA256")
         in_slot(slot_key) do |attempt|
-          message = ["cloakroom session id", attempt, *parts].map { |part| part.to_s.b.dump }.join(" ")
-          [OpenSSL::HMAC.digest("SHA256", secret, message)[0, 27]].pack("m0").tr("+/", "-_")
+          message = %("cloakroom session id" "#{attempt}" #{quoted})
+          [hmac.dup.update(message).digest[0, 27]].pack("m0").tr("+/", "-_")
         end
       end
 

@@ -17,8 +17,9 @@ module Cloakroom
       end
 
       def store(seconds)
-        @client.connection.call("SESSION.PUT", @client.namespace, id, "", "NX", "IDLE", seconds)
-        @client.connection.call("SESSION.DESTROY", id, "NS", @client.namespace)
+        marker = id
+        @client.connection.call_all(["SESSION.PUT", @client.namespace, marker, "", "NX", "IDLE", seconds],
+                                    ["SESSION.DESTROY", marker, "NS", @client.namespace])
       rescue NoSession, Redis::BaseError
         nil # The login is stored, and must get its cookie.
       end
