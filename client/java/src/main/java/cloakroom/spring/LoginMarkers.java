@@ -29,10 +29,8 @@ record LoginMarkers(Commands commands) {
     if (cookieId == null || requestState.ownsId(cookieId)) {
       return;
     }
-    String marker = idOf(cookieId);
     try {
-      commands.inNamespace("PUT", marker, "", "NX", "IDLE", BrowserSessions.LATE_FOR.toSeconds());
-      commands.onToken("DESTROY", marker);
+      commands.leaveTombstone(idOf(cookieId), BrowserSessions.LATE_FOR);
     } catch (DataAccessException _) {
       // The login has succeeded. Without a marker, the rule merely has no exception.
     }

@@ -3,11 +3,13 @@ package cloakroom.spring.link;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import cloakroom.spring.link.Retries.Effect;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import org.springframework.core.NestedExceptionUtils;
@@ -75,6 +77,11 @@ public record Commands(
     return connection.getNativeConnection().getClass().getName().contains(".jedis.");
   }
 
+  private static boolean isLettuce(RedisConnection connection) {
+    Object library = Retries.connecting(connection::getNativeConnection);
+    return library.getClass().getName().startsWith("io.lettuce.");
+  }
+
   /** Sends a session command whose first argument is a token, and appends the namespace. */
   public Reply onToken(String name, String token, Object... args) {
     return send(name, ROUTE_BY_FIRST, List.of(token, Arrays.asList(args), "NS", namespace));
@@ -90,13 +97,37 @@ public record Commands(
     return send(name, ROUTE_BY_SECOND, List.of(namespace, key, Arrays.asList(args)));
   }
 
+  /**
+   * Creates an empty session and destroys it. With Lettuce, that takes one round trip. If only the
+   * first command runs, the session ends after {@code idle}.
+   */
+  public void leaveTombstone(String token, Duration idle) {
+    List<Object> put = List.of(namespace, token, "", "NX", "IDLE", idle.toSeconds());
+    List<Object> destroy = List.of(token, "NS", namespace);
+    Effect effect = Effect.IDEMPOTENT;
+    send("DESTROY", destroy, effect, connection -> {
+      if (isLettuce(connection)) {
+        return new LettuceCommand(factory, "SESSION.DESTROY", destroy, ROUTE_BY_FIRST, effect)
+            .after(new LettuceCommand(factory, "SESSION.PUT", put, ROUTE_BY_SECOND, effect))
+            .send(connection);
+      }
+      sendOn(connection, "SESSION.PUT", put, ROUTE_BY_SECOND, effect);
+      return sendOn(connection, "SESSION.DESTROY", destroy, ROUTE_BY_FIRST, effect);
+    });
+  }
+
   private Reply send(String name, int keyIndex, List<Object> nestedArgs) {
     List<Object> args = new ArrayList<>();
     addFlattened(args, nestedArgs);
     Effect effect = effectOf(name, args);
+    return send(name, args, effect,
+        connection -> sendOn(connection, "SESSION." + name, args, keyIndex, effect));
+  }
+
+  private Reply send(
+      String name, List<Object> args, Effect effect, Function<RedisConnection, Object> attempt) {
     try {
-      return new Reply(
-          Retries.run(waits.get(), effect, () -> sendOnce(name, args, keyIndex, effect)));
+      return new Reply(Retries.run(waits.get(), effect, () -> sendOnce(attempt)));
     } catch (RuntimeException error) {
       throw forCaller(DataAccessUtils.translateIfNecessary(error, factory), name, args);
     }
@@ -150,11 +181,11 @@ public record Commands(
     return message.equals(reply) ? error : new InvalidDataAccessApiUsageException(message);
   }
 
-  private Object sendOnce(String name, List<Object> args, int keyIndex, Effect effect) {
+  private Object sendOnce(Function<RedisConnection, Object> attempt) {
     RedisConnection connection = Retries.connecting(factory::getConnection);
     boolean isUnanswered = false;
     try {
-      return sendOn(connection, "SESSION." + name, args, keyIndex, effect);
+      return attempt.apply(connection);
     } catch (RuntimeException error) {
       isUnanswered = Retries.isUnanswered(error);
       throw error;
@@ -169,8 +200,7 @@ public record Commands(
 
   private Object sendOn(
       RedisConnection connection, String name, List<Object> args, int keyIndex, Effect effect) {
-    Object library = Retries.connecting(connection::getNativeConnection);
-    if (library.getClass().getName().startsWith("io.lettuce.")) {
+    if (isLettuce(connection)) {
       return new LettuceCommand(factory, name, args, keyIndex, effect).send(connection);
     }
     if (isJedis(connection)) {

@@ -55,6 +55,9 @@ final class LettuceCommand {
   /** Null outside a cluster. */
   private LettuceRoute route;
 
+  /** The command that is sent right before this one, or null. */
+  private LettuceCommand first;
+
   LettuceCommand(
       RedisConnectionFactory factory, String name, List<Object> args, int keyIndex, Effect effect) {
     this.factory = factory;
@@ -62,6 +65,12 @@ final class LettuceCommand {
     this.args = args;
     this.keyIndex = keyIndex;
     this.effect = effect;
+  }
+
+  /** Sends a command of the same slot first, without waiting for its reply, which is ignored. */
+  LettuceCommand after(LettuceCommand first) {
+    this.first = first;
+    return this;
   }
 
   // Spring gives no other access to the connection than the deprecated getStatefulConnection.
@@ -88,16 +97,25 @@ final class LettuceCommand {
     if (!connection.isOpen()) {
       throw new NotSentException(new RedisConnectionException(Retries.RECONNECTING));
     }
+    SentOnce ignored = first == null ? null : first.dispatchOn(connection);
+    SentOnce reply = dispatchOn(connection);
+    try {
+      return await(reply, connection);
+    } catch (RuntimeException error) {
+      if (ignored != null) {
+        ignored.withdraw();
+      }
+      boolean wasSent = reply.withdraw();
+      throw wasSent || !Retries.isUnanswered(error) ? error : new NotSentException(error);
+    }
+  }
+
+  private SentOnce dispatchOn(StatefulRedisConnection<byte[], byte[]> connection) {
     boolean hasAuthAge = AuthAge.indexIn(args) >= 0;
     var reply = new SentOnce(
         name, hasAuthAge ? new ArgsWithAuthAge(args, keyIndex) : new Args(args, keyIndex));
     connection.dispatch(reply);
-    try {
-      return await(reply, connection);
-    } catch (RuntimeException error) {
-      boolean wasSent = reply.withdraw();
-      throw wasSent || !Retries.isUnanswered(error) ? error : new NotSentException(error);
-    }
+    return reply;
   }
 
   /** Waits for the reply on a connection, or for the connection itself if that is null. */
