@@ -20,10 +20,21 @@ const (
 // call runs a command, and repeats it after a failure where that is safe. A nil reply is no error.
 // An argument can be a nested []any, or an [optional].
 func (s *Store) call(ctx context.Context, args ...any) (any, error) {
+	return s.callAfter(ctx, nil, args...)
+}
+
+// callAfter is like call, but begins each attempt with the command first, unless that is nil. The
+// result is good only for its error. If first fails, the other command may still run.
+func (s *Store) callAfter(ctx context.Context, first []any, args ...any) (any, error) {
 	attempts := retryState{command: args[0].(string), began: time.Now()}
 	for {
 		cmd := redis.NewCmd(ctx, flatten(make([]any, 0, 16), args, attempts.omitsOptional)...)
-		err := s.sendOnce(ctx, cmd)
+		var err error
+		if first == nil {
+			err = s.sendOnce(ctx, cmd)
+		} else {
+			err = s.sendBoth(ctx, redis.NewCmd(ctx, first...), cmd)
+		}
 		if err == nil {
 			return attempts.result(cmd.Val()), nil
 		}
@@ -40,19 +51,43 @@ func (s *Store) call(ctx context.Context, args ...any) (any, error) {
 	}
 }
 
-// sendOnce makes one attempt, and limits its wait for a connection to one of the client's timeouts.
-// go-redis would dial a silent machine five times. The deadline also ends the wait for the reply
-// only if the client has ContextTimeoutEnabled.
+// sendOnce makes one attempt.
 func (s *Store) sendOnce(ctx context.Context, cmd *redis.Cmd) error {
-	if timeout := timeoutOf(s.client); timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
-		defer cancel()
-	}
+	ctx, cancel := s.withTimeout(ctx)
+	defer cancel()
 	if cluster, ok := s.client.(*redis.ClusterClient); ok {
 		return s.sendInCluster(ctx, cluster, cmd)
 	}
 	return s.client.Process(ctx, sentOnce{Cmd: cmd})
+}
+
+// sendBoth makes one attempt of two commands. They share a round trip, except with a cluster client,
+// whose pipelines take no detour around a silent primary.
+func (s *Store) sendBoth(ctx context.Context, first, second *redis.Cmd) error {
+	client, isPlain := s.client.(*redis.Client)
+	if !isPlain {
+		if err := s.sendOnce(ctx, first); err != nil && !isNilReply(err) {
+			return err
+		}
+		return s.sendOnce(ctx, second)
+	}
+	ctx, cancel := s.withTimeout(ctx)
+	defer cancel()
+	pipeline := client.Pipeline()
+	pipeline.Process(ctx, sentOnce{Cmd: first})
+	pipeline.Process(ctx, sentOnce{Cmd: second})
+	_, err := pipeline.Exec(ctx)
+	return err
+}
+
+// withTimeout limits an attempt's wait for a connection to one of the client's timeouts. go-redis
+// would dial a silent machine five times. The deadline also ends the wait for the reply only if the
+// client has ContextTimeoutEnabled.
+func (s *Store) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if timeout := timeoutOf(s.client); timeout > 0 {
+		return context.WithTimeout(ctx, timeout)
+	}
+	return ctx, func() {}
 }
 
 // timeoutOf returns the longer of a client's timeouts for dialing and reading, or 0 if it lacks one.

@@ -35,10 +35,8 @@ func (s *Session) markAnonymousLogin(ctx context.Context, l *login) {
 	// The second click cancels the first request, just when the marker is needed.
 	ctx = context.WithoutCancel(ctx)
 	marker := s.loginMarkerID()
-	_, err := m.call(ctx, "SESSION.PUT", m.namespace, marker, "", "NX", "IDLE", seconds(gracePeriod))
-	if err == nil {
-		m.call(ctx, "SESSION.DESTROY", marker, "NS", m.namespace)
-	}
+	put := []any{"SESSION.PUT", m.namespace, marker, "", "NX", "IDLE", seconds(gracePeriod)}
+	m.callAfter(ctx, put, "SESSION.DESTROY", marker, "NS", m.namespace)
 }
 
 // isPageAfterAnonymousLogin reports whether a late request may start a session after all. One that

@@ -125,7 +125,12 @@ func (d *DropIn[K]) refresh(ctx context.Context, session *knownSession) error {
 	if session.endedByRequest || session.endedElsewhere {
 		return nil
 	}
-	latest, err := d.read(ctx, session.id)
+	details, err := d.readDetails(ctx, session)
+	latest := session.storedSession
+	isUnchanged := details["handle"] == session.handle && asInt(details["version"]) == session.version
+	if err == nil && !isUnchanged {
+		latest, err = d.read(ctx, session.id)
+	}
 	if err != nil {
 		return err
 	}
@@ -135,26 +140,29 @@ func (d *DropIn[K]) refresh(ctx context.Context, session *knownSession) error {
 		return nil
 	}
 	session.concurrentChanges = d.diff(session.fields, latest.fields)
-	return d.readUpdatesAndLabel(ctx, session, latest.fields)
-}
-
-// readUpdatesAndLabel learns what SESSION.LOAD does not tell: which of the latest fields
-// UpdateAllDevices has set or removed since the request read the session, and the session's label.
-func (d *DropIn[K]) readUpdatesAndLabel(ctx context.Context, session *knownSession, latest Fields) error {
-	// NODATA would leave out the meta too, so this asks for one field.
-	reply, err := d.call(ctx, "SESSION.GET", session.id, "FIELDS", 1, d.options.UserKey, "NOTOUCH",
-		"SEEN", session.version, "NS", d.namespace)
-	if err != nil {
-		return err
-	}
-	details := asMap(reply)
 	session.label = asString(asMap(details["meta"])[labelMeta])
 	session.updates = Fields{}
 	for _, item := range asList(details["updated"]) {
 		name := asString(item)
-		session.updates[name] = latest[name]
+		session.updates[name] = latest.fields[name]
 	}
 	return nil
+}
+
+// readDetails returns what SESSION.LOAD does not tell about a user's session: its meta, and which
+// fields UpdateAllDevices has set or removed since the request read it. The result is empty for an
+// anonymous session, and for an id that SESSION.GET does not accept.
+func (d *DropIn[K]) readDetails(ctx context.Context, session *knownSession) (map[any]any, error) {
+	if session.user == "" {
+		return nil, nil
+	}
+	// NODATA would leave out the meta too, so this asks for one field.
+	reply, err := d.call(ctx, "SESSION.GET", session.id, "FIELDS", 1, d.options.UserKey, "NOTOUCH",
+		noReuse, "SEEN", session.version, "NS", d.namespace)
+	if hasCode(err, "REPLACED") {
+		return nil, nil
+	}
+	return asMap(reply), err
 }
 
 // destroy ends a session. That is a logout, or the first half of a renewal or login.
@@ -167,9 +175,11 @@ func (r *dropInRequest[K]) destroy(ctx context.Context, id string) error {
 	}
 
 	// A save under a new id may follow. It must know whether the session was still alive until now,
-	// and what others had stored in it.
-	if err := d.refresh(ctx, session); err != nil {
-		return err
+	// and what others had stored in it, unless the session is known to hold no login.
+	if session.user != "" || d.knowsNoUsers {
+		if err := d.refresh(ctx, session); err != nil {
+			return err
+		}
 	}
 	wasAlive, err := d.sendDestroy(ctx, id)
 	if err != nil {

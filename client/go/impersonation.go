@@ -73,7 +73,7 @@ func (s *Session) actAs(ctx context.Context, customer string) error {
 		options = append(options, "META", 1, actingAsMeta, customer)
 	}
 	newID, isDerived := s.chooseID(s.user, "as "+customer)
-	err := s.replaceID(ctx, newID, s.manager.lifetimeChanges(s.lifetime()), options...)
+	_, err := s.replaceID(ctx, newID, s.manager.lifetimeChanges(s.lifetime()), options...)
 	if isDerived && errors.Is(err, ErrNoSession) {
 		err = s.joinDuplicate(ctx, s.user, newID) // A double click has sent the form twice.
 	}

@@ -86,6 +86,15 @@ func pythonLifetime(fields Fields, defaultMaxAge int64) lifetime {
 	}
 }
 
+// outlastsCookie reports whether the reply to a login shows that it needs no fitLifetime: its idle
+// timeout ends before the absolute one, and no preset has shortened it. Only the latter, which leads
+// to a warning, depends on this machine's clock.
+func (m *Manager) outlastsCookie(reply map[any]any, l lifetime) bool {
+	deadline := asInt(reply["deadline"])
+	cookieEnd := m.options.Now().UnixMilli() + (l.cookieSeconds()-1)*1000
+	return deadline > cookieEnd && deadline < asInt(reply["abs"])
+}
+
 // fitLifetime extends the absolute timeout of a new login if its cookie would outlast it.
 func (s *Session) fitLifetime(ctx context.Context, l lifetime) error {
 	neededMillis := (l.cookieSeconds() - 1) * 1000 // A second's tolerance covers the time since the login.

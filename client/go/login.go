@@ -64,6 +64,8 @@ type login struct {
 	// logIn fills these in, for whichever step stores the login.
 	lifetimeChanges Fields
 	deviceMeta      []any
+
+	rotation map[any]any // the reply to SESSION.ROTATE, if rotateSession has stored the login
 }
 
 // options returns the options META and IDLE, for a session that has had the previous meta.
@@ -105,6 +107,10 @@ func (s *Session) logIn(ctx context.Context, l *login) error {
 	s.manager.noteUser(s.storedSession)
 	s.markAnonymousLogin(ctx, l)
 	// The user is logged in from here on, and an error does not undo that.
+	if s.manager.outlastsCookie(l.rotation, l.lifetime) {
+		s.handle = asString(l.rotation["handle"])
+		return ctx.Err()
+	}
 	return s.fitLifetime(ctx, l.lifetime)
 }
 
@@ -199,7 +205,9 @@ func (s *Session) rotateSession(ctx context.Context, l *login, newID string) err
 		pythonMaxAgeField: "", // These two describe the previous login.
 		pythonExpiryField: "",
 	}
-	return s.replaceID(ctx, newID, private, options...)
+	reply, err := s.replaceID(ctx, newID, private, options...)
+	l.rotation = asMap(reply)
+	return err
 }
 
 // joinDuplicate continues in the session that a duplicate login has just stored under derivedID.

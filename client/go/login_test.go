@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"regexp"
 	"testing"
 
 	cloakroom "cloakroom.example/cloakroom.git/client/go"
@@ -21,12 +22,17 @@ func (s site) anonymous() *http.Cookie {
 
 // failing returns the site with a client that gets an error reply to each command containing text.
 func (s site) failing(text, reply string) site {
-	answer := func(command []byte) string {
-		if bytes.Contains(command, []byte(text)) {
-			return "-" + reply + "\r\n"
+	return s.answering(func(command []byte) string {
+		if !bytes.Contains(command, []byte(text)) {
+			return ""
 		}
-		return ""
-	}
+		count := 1 + bytes.Count(command, []byte("\r\n*")) // One write may hold several commands.
+		return string(bytes.Repeat([]byte("-"+reply+"\r\n"), count))
+	})
+}
+
+// answering returns the site with a client whose connections are interceptors.
+func (s site) answering(answer func(command []byte) string) site {
 	dial := func(_ context.Context, network, _ string) (net.Conn, error) {
 		conn, err := net.Dial(network, s.server.Client.Options().Addr)
 		return &interceptor{Conn: conn, answer: answer}, err
@@ -35,6 +41,20 @@ func (s site) failing(text, reply string) site {
 	s.t.Cleanup(func() { client.Close() })
 	s.Manager = cloakroom.New(client, cloakroom.Options{Namespace: "shop"})
 	return s
+}
+
+func TestVisitorsLoginTakesFourRoundTrips(t *testing.T) {
+	var writes []string
+	site := start(t, cloakroom.Options{}).answering(func(write []byte) string {
+		if names := regexp.MustCompile(`SESSION\.\w+`).FindAll(write, -1); names != nil {
+			writes = append(writes, string(bytes.Join(names, []byte(" "))))
+		}
+		return ""
+	})
+	visitor := site.anonymous()
+	writes = nil
+	site.request(visitor, site.logsIn("ana"))
+	equal(t, writes, []string{"SESSION.GET", "SESSION.SECRET", "SESSION.ROTATE", "SESSION.PUT SESSION.DESTROY"})
 }
 
 // The old cookie may be planted or another user's, and must not gain what was meant for the login.

@@ -31,11 +31,12 @@ func (s *Session) renew(ctx context.Context) error {
 	private := s.manager.lifetimeChanges(s.lifetime())
 	if s.user == "" {
 		// An anonymous session stays in its slot, and its old id ends at once.
-		return s.replaceID(ctx, randomID(s.id), private, "GRACE", 0)
+		_, err := s.replaceID(ctx, randomID(s.id), private, "GRACE", 0)
+		return err
 	}
 
 	private[replacedField] = addReplacedID(s.fields[replacedField], s.id)
-	err := s.replaceID(ctx, randomID(s.user), private, "GRACE", gracePeriod.Milliseconds())
+	_, err := s.replaceID(ctx, randomID(s.user), private, "GRACE", gracePeriod.Milliseconds())
 	if !errors.Is(err, ErrNoSession) {
 		return err
 	}
@@ -54,7 +55,7 @@ func (s *Session) endCopies(ctx context.Context) error {
 		return nil
 	}
 	unconfirmedID, mustSendCookie := s.unconfirmedID, s.mustSendCookie
-	err := s.replaceID(ctx, randomID(s.user), s.manager.lifetimeChanges(s.lifetime()),
+	_, err := s.replaceID(ctx, randomID(s.user), s.manager.lifetimeChanges(s.lifetime()),
 		"GRACE", 0, noReuse, "META", 1, reconnectMeta, rand.Text()[:8])
 	if isRefusal(err) || isDiskFull(err) || hasCode(err, "OOM", "NOPERM") {
 		s.unconfirmedID, s.mustSendCookie = unconfirmedID, mustSendCookie
@@ -66,20 +67,20 @@ func (s *Session) endCopies(ctx context.Context) error {
 // replaceID moves the session to newID. The same SESSION.ROTATE stores the unsaved changes and the
 // given changes to private fields, so the old id never sees them. If the login or renewal fails in
 // the end, discardChanges sees to that.
-func (s *Session) replaceID(ctx context.Context, newID string, private Fields, options ...any) error {
+func (s *Session) replaceID(ctx context.Context, newID string, private Fields, options ...any) (reply any, err error) {
 	invariant(!s.headersSent, "a new id needs a cookie")
 	if err := s.manager.deleteOldKey(ctx, s.id); err != nil {
-		return err
+		return nil, err
 	}
 	if s.fields[newestField] != "" {
 		private[newestField] = tagOf(newID) // Node would otherwise take the new id for an old one.
 	}
-	if _, err := s.write(ctx, "SESSION.ROTATE", private, "TO", newID, options); err != nil {
+	if reply, err = s.write(ctx, "SESSION.ROTATE", private, "TO", newID, options); err != nil {
 		s.keepUnconfirmedID(newID, err)
-		return err
+		return nil, err
 	}
 	s.adoptID(newID)
-	return nil
+	return reply, nil
 }
 
 // discardChanges drops the unsaved changes after a login or renewal has failed.

@@ -6,6 +6,7 @@ import (
 	"encoding/gob"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -66,6 +67,21 @@ func TestUnchangedStructDoesNotOverwriteAChange(t *testing.T) {
 	devices, _ := s.store.Devices(ctx, "ana")
 	if got := fmt.Sprint(s.Get(ctx, "user"), s.GetInt(ctx, "cart"), len(devices)); got != "{ana map[]} 3 1" {
 		t.Error(got)
+	}
+}
+
+func TestDestroyDoesNotLoadAnUnchangedSessionAgain(t *testing.T) {
+	s := start(t, scsstore.Options{UserKey: "user"})
+	for _, key := range []string{"cart", "user"} {
+		ctx := s.load(s.save(s.load(""), key, "ana"))
+		s.server.Client.ConfigResetStat(ctx)
+		if err := s.Destroy(ctx); err != nil {
+			t.Fatal(err)
+		}
+		stats := s.server.Client.Info(ctx, "commandstats").Val()
+		if strings.Contains(stats, "session.load") || !strings.Contains(stats, "session.destroy") {
+			t.Error(key, stats)
+		}
 	}
 }
 
