@@ -24,6 +24,13 @@ class Resendable(tuple[Arg, ...]):
     """A command that takes effect once, however often it is sent."""
 
 
+class Preceded(tuple[Arg, ...]):
+    """A write that follows another, `first`, whose reply it does not need. Where the client allows
+    it, both share one round trip. So if `first` fails, this one may still run."""
+
+    first: Sequence[Arg]
+
+
 class FirstAttemptOnly(str):
     """An option that is left out when its command is resent."""
 

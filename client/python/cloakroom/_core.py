@@ -263,15 +263,17 @@ class RequestSession(Reader, Impersonation):
 
     # Logging out.
 
-    def log_out(self, keep: Data | None = None) -> Plan[None]:
+    def log_out(self, keep: Data | None = None, *, login_may_follow: bool = True) -> Plan[None]:
         """Ends the session. If `keep` is given, the session instead becomes anonymous with `keep`
-        as its data, and NoSession is raised if it no longer exists."""
+        as its data, and NoSession is raised if it no longer exists. If no login can follow in this
+        request, saying so saves a read."""
         self.require_store()
         self.count_as_activity()
         yield from self._end_unopened_sessions()
         self.guest_cookie = None
         if keep is None or self.is_guest:
-            yield from self._read_before_end()
+            if login_may_follow:
+                yield from self._read_before_end()
             # After a lost reply, either of these may be the valid id.
             for token in filter(None, (self.token, self._unconfirmed_id)):
                 yield from self.destroy(token)

@@ -1,6 +1,7 @@
 """Sends commands directly on a pooled connection of a client. This avoids the overhead of
 `execute_command`, which takes up to a seventh of a small page's CPU time."""
 
+import contextlib
 from collections.abc import Sequence
 from types import MethodType
 from typing import Any
@@ -8,6 +9,7 @@ from typing import Any
 import redis
 import redis.asyncio
 
+from ._attempts import Preceded
 from ._clock import Age
 from ._redis_py import is_write, we_repeat
 
@@ -31,7 +33,8 @@ def is_plain(client: Any) -> bool:
 
 
 def _packed(command: Sequence[Any], connection: Any) -> list[bytes]:
-    request = [b"*%d\r\n" % len(command)]
+    request = _packed(command.first, connection) if type(command) is Preceded else []
+    request.append(b"*%d\r\n" % len(command))
     for arg in command:
         if isinstance(arg, str):
             arg = arg.encode("utf-8", "surrogateescape")
@@ -51,6 +54,9 @@ def execute(pool: Any, command: Sequence[Any]) -> Any:
     def attempt() -> Any:
         try:
             connection.send_packed_command(request)
+            if type(command) is Preceded:
+                with contextlib.suppress(redis.ResponseError):
+                    connection.read_response(disable_decoding=True)
             return connection.read_response(disable_decoding=True)
         except redis.ResponseError:
             raise
@@ -69,10 +75,13 @@ def execute(pool: Any, command: Sequence[Any]) -> Any:
 
 
 async def execute_async(pool: Any, command: Sequence[Any]) -> Any:
-    """Like `execute`, for an asyncio client and a command that we repeat ourselves."""
+    """Like `execute`, for an asyncio client, and a write or a command that we repeat ourselves."""
     connection = await pool.get_connection()
     try:
         await connection.send_packed_command(_packed(command, connection))
+        if type(command) is Preceded:
+            with contextlib.suppress(redis.ResponseError):
+                await connection.read_response(disable_decoding=True)
         return await connection.read_response(disable_decoding=True)
     except redis.ResponseError:
         raise

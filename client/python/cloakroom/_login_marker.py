@@ -15,7 +15,7 @@ import hashlib
 from ._bearer import FindHeader
 from ._errors import NoSession
 from ._store import RECENT_S, Store
-from ._wire import Plan, send
+from ._wire import Plan, send, send_both
 
 _PURPOSE_HEADERS = "sec-purpose", "purpose", "x-sec-purpose"
 _PAGE_DESTINATIONS = "document", "frame", "iframe"
@@ -45,9 +45,8 @@ def add(store: Store, cookie_id: str) -> Plan[None]:
     """Ignores every error, because the login is already stored."""
     marker = _id(store.namespace, cookie_id)
     with contextlib.suppress(Exception):
-        yield from send("SESSION.PUT", store.namespace, marker, "", "NX", "IDLE", RECENT_S,
-                        resend=False)
-        yield from store.on("DESTROY", marker, resend=False)
+        yield from send_both(("SESSION.PUT", store.namespace, marker, "", "NX", "IDLE", RECENT_S),
+                             ("SESSION.DESTROY", marker, "NS", store.namespace))
 
 
 def exists(store: Store, cookie_id: str) -> Plan[bool]:

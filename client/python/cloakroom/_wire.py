@@ -19,14 +19,14 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, over
 import redis
 
 from . import _direct
-from ._attempts import Arg as Arg, Attempts, Health, Resendable, health_of, is_repeatable
+from ._attempts import Arg as Arg, Attempts, Health, Preceded, Resendable, health_of, is_repeatable
 from ._clock import Age, monotonic
 from ._context import recording_revocation
 from ._errors import BY_CODE, reword, with_remedy
 from ._own_clients import client_for_loop
 from ._redis_py import (ERROR_REPLIES, LOST, REUSES_INTERRUPTED_CONNECTIONS, Failure, Resent,
                         classify, fix_asyncio_hiredis, is_cluster, is_failed_reload, is_pool_full,
-                        library_of, look_for_new_primary, stays_with_lost_primary,
+                        is_write, library_of, look_for_new_primary, stays_with_lost_primary,
                         suspend_retries_while_we_repeat, we_repeat, without_retries)
 
 P = ParamSpec("P")
@@ -62,6 +62,13 @@ def send(*command: Arg, resend: bool = True) -> Plan[Any]:
     """Sends a command, and returns its reply. `Attempts` repeats it after a failure. Pass
     `resend=False` for a write that must not run twice, or that is not worth a wait."""
     return (yield Resendable(command) if resend else command)
+
+
+def send_both(first: Sequence[Arg], second: Sequence[Arg]) -> Plan[Any]:
+    """Sends two writes as a Preceded, and returns the second reply. Neither is resent."""
+    command = Preceded(second)
+    command.first = first
+    return (yield command)
 
 
 def option(name: str, value: Arg | None) -> list[Arg]:
@@ -190,6 +197,8 @@ class Blocking(Sender, Blocks):
         client: Any = redirect(self._client) if redirect else self._client
         is_direct = not is_raw and _direct.is_plain(client)
         repeats = not is_raw and is_repeatable(command)
+        if type(command) is Preceded and not is_direct:
+            self._send(command.first)
         attempts = None
         while True:
             sent_at, earlier = monotonic(), we_repeat.set(repeats)
@@ -265,8 +274,11 @@ class Awaiting(Sender, Awaits):
         is_async = type(given) is not redis.Redis if is_plain else is_asyncio(given)
         client = client_for_loop(given) if is_async else given
         repeats = not is_raw and is_repeatable(command)
-        is_direct = repeats and is_async and (is_plain if client is given
-                                              else _direct.is_plain(client))
+        needs_no_retry = repeats or not is_raw and is_write(str(command[0]))
+        is_direct = needs_no_retry and is_async and (is_plain if client is given
+                                                     else _direct.is_plain(client))
+        if type(command) is Preceded and not is_direct:
+            await self._send(command.first)
         attempts = None
         while True:
             sent_at, earlier = monotonic(), we_repeat.set(repeats)

@@ -90,7 +90,8 @@ class _UserFinder(Store):
 
 def _check_max_age(max_age: int | None) -> None:
     if max_age is not None and not (type(max_age) is int and 0 < max_age <= LONGEST_S):
-        raise ValueError(f"max_age is {max_age!r}, must be 1 to {LONGEST_S} seconds")
+        raise ValueError(f"max_age is {max_age!r}, must be an integer from 1 to {LONGEST_S} "
+                         "seconds")
 
 
 def _name_of(user: str | int) -> str:

@@ -58,6 +58,10 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
         await self.visit(lambda session: session.update(flash="Please log in"))
         self.assertNotIn("set-cookie", self.headers)
 
+    async def test_float_as_max_age_asks_for_an_integer(self):
+        with self.assertRaisesRegex(ValueError, "max_age is 3600.0, must be an integer"):
+            SessionMiddleware(None, self.client, "shop", max_age=3600.0)
+
     async def test_cookie_attributes_follow_the_options_and_the_scheme(self):
         usual = "Path=/; HttpOnly; SameSite=Lax; Max-Age=1209600"
         for options, attributes in (

@@ -193,3 +193,12 @@ class AsgiFootprintTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
             await self.visit(lambda session: session.update(cart=3))
             await self.visit(lambda session: session.login("bob"))
         self.assertEqual(sent, ["ANON", "GET", "SECRET", "ROTATE", *LOGIN_MARKER])
+
+    async def test_logout_reads_the_session_again_only_if_a_login_can_copy_it(self) -> None:
+        with commands(self) as sent:
+            await self.visit(lambda session: session.clear() or session.update(cart=3))
+        self.assertEqual(sent[:3], ["GET", "GET", "DESTROY"])
+        await self.visit(lambda session: session.login("ana"))
+        with commands(self) as sent:
+            await self.visit(lambda session: session.clear())
+        self.assertEqual(sent, ["GET", "DESTROY"])

@@ -67,6 +67,12 @@ class CoreTest(StoreCase, unittest.TestCase):
         self.assertTrue(self.has_marker())
         self.assertEqual(key_slot(self.marker.encode()), key_slot(self.old.encode()))
 
+    def test_marker_takes_one_round_trip(self):
+        with self.tap.recording() as exchanges:
+            self.open(self.old).login("ana")
+        self.assertEqual([each.words[0] for each in exchanges if each.is_pipelined],
+                         [b"SESSION.PUT"])
+
     def test_visitors_renewal_leaves_no_marker(self):
         self.open(self.old).renew()
         self.assertFalse(self.starts_session(self.open(self.old)))

@@ -26,6 +26,7 @@ class Session(AsyncSession, WatchesImpersonator, dict[str, Any]):
     # The scope of an undecided request. Starlette's router adds the endpoint to it.
     _undecided_scope: Scope | None = None
     _extension: "asyncio.TimerHandle | asyncio.Task[None] | None" = None
+    _is_finishing = False  # Whether the middleware's commit has begun. Only data can then log in.
 
     def __init__(self, sessions: AsyncSessions) -> None:
         super().__init__(sessions)
@@ -213,6 +214,7 @@ class Session(AsyncSession, WatchesImpersonator, dict[str, Any]):
         """Commits the session for the middleware. If another request has logged out meanwhile, the
         changes are dropped with a warning, and the response goes out without a cookie."""
         self._decide()
+        self._is_finishing = True
         may_send_cookie = self._core.token and self._core.can_send_cookie
         try:
             if may_send_cookie or self._has_unsaved_changes():
@@ -233,6 +235,6 @@ class Session(AsyncSession, WatchesImpersonator, dict[str, Any]):
 
     def _after_clearing(self, plan: Plan[T]) -> Plan[T]:
         if self._cleared:
-            yield from self._core.log_out()
+            yield from self._core.log_out(login_may_follow=bool(self) or not self._is_finishing)
             self._cleared = False
         return (yield from plan)
