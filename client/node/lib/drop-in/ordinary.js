@@ -15,16 +15,11 @@ const { PassportLogin } = require('./request-state');
 class OrdinaryRequest {
   #request;
   #read;
-  #data;
 
-  /**
-   * @param {RequestState} request @param {Read} read
-   * @param {any} data what `get` has returned, of which `req.session` is a shallow copy
-   */
-  constructor(request, read, data) {
+  /** @param {RequestState} request @param {Read} read */
+  constructor(request, read) {
     this.#request = request;
     this.#read = read;
-    this.#data = data;
     this.session = request.req.session;
   }
 
@@ -68,7 +63,7 @@ class OrdinaryRequest {
       if (!idle || !records.isPlain(fields)) return undefined;
       const changes = changesBetween(read.fields, fields);
       // The user is found in the data as the next request will see them.
-      const data = applyChanges(this.#data, changes);
+      const data = applyChanges({ ...this.session }, changes);
       const keepsLogin = records.userIn(data) === read.user
         && records.impersonator.markerIn(data) === undefined;
       return keepsLogin ? this.#send(idle, fields, changesTo(read, fields, changes)) : undefined;

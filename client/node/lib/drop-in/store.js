@@ -273,7 +273,7 @@ class DropInStore extends Store {
     this.#keepAlive(own, req.res ?? runningScope()?.res,
       { touches: !this.#options.disableTouch, isPassive: () => seemsPassive(req) });
     if (own === read && OrdinaryRequest.canBegin(this.#records, read, data)) {
-      request.ordinary = new OrdinaryRequest(request, read, data);
+      request.ordinary = new OrdinaryRequest(request, read);
     }
     return session;
   }
