@@ -54,7 +54,9 @@ class Program:
 
     def tools(self) -> dict[str, str]:
         words = subprocess.check_output(self.on_platform(self.versions), text=True).split()
-        return dict(zip(words[::2], words[1::2]))
+        # The clients for Node and Python are called like the server, whose version is listed too.
+        return {"redis client" if name == "redis" else name: version
+                for name, version in zip(words[::2], words[1::2])}
 
 
 @dataclasses.dataclass
