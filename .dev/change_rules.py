@@ -103,6 +103,8 @@ RULES = (
          "long:soak users chart service"),
     Rule("the benchmarks", r"bench/.*\.(cc|h|go|py|js|php|rb|ru) tests/unit/bench/.*",
          "long:bench"),
+    Rule("a test runs the lines of the sweep", r"bench/rows/sweep_commands\.txt",
+         "tests:for:bench/rows"),
     Rule("it runs the benchmark of Spring", r"bench/rows/(bench|pages/(measure|java_pages))\.py",
          "stores:for:client/java"),
     Rule("the load generator has unit tests", f"bench/load{CPP}", "asan:bench"),

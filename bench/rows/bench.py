@@ -35,6 +35,7 @@ import shard_rows
 import shop_rows
 import site_rows
 import summary_rows
+import sweep_rows
 import throughput_rows
 import tls_rows
 import user_rows
@@ -44,8 +45,8 @@ from pages import go_pages, java_pages, node_pages, php_pages, python_pages, rub
 
 # A file of rows for each kind of question.
 PAGE_FILES = [node_pages, php_pages, python_pages, ruby_pages, go_pages, java_pages]
-ROW_FILES = [command_rows, collection_rows, script_rows, large_rows, throughput_rows, *PAGE_FILES,
-             tls_rows, memory_rows, login_rows, pack_rows, pause_rows, durability_rows,
+ROW_FILES = [command_rows, collection_rows, script_rows, large_rows, sweep_rows, throughput_rows,
+             *PAGE_FILES, tls_rows, memory_rows, login_rows, pack_rows, pause_rows, durability_rows,
              replication_rows, cluster_rows, shard_rows, summary_rows, scale_rows, id_rows,
              user_rows, friend_rows, shop_rows, site_rows, failover_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
