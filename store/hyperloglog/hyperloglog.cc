@@ -140,24 +140,20 @@ bool HyperLogLog::Add(std::string_view element, size_t sparse_bytes_max) {
 }
 
 void HyperLogLog::Merge(const Registers& from, size_t sparse_bytes_max) {
-  Registers own{};
-  MergeInto(own);
-  for (size_t index = 0; index < kRegisters; ++index)
-    if (from[index] > own[index]) Raise(index, from[index], sparse_bytes_max);
   InvalidateCount();
+  // A sparse value is raised run by run, because its bytes must match Redis's.
+  for (size_t index = 0; index < kRegisters && !is_dense(); ++index)
+    if (from[index] != 0) Raise(index, from[index], sparse_bytes_max);
+  if (!is_dense()) return;
+  Registers merged = from;
+  MergeInto(merged);
+  WriteDense(merged, &bytes_[kHeaderBytes]);
 }
 
 void HyperLogLog::MergeInto(Registers& to) const {
+  if (is_dense()) return RaiseToDense(to, &bytes_[kHeaderBytes]);
   uint8_t* next = to.data();
   const uint8_t* const end = next + kRegisters;
-  if (is_dense()) {
-    for (const char* group = &bytes_[kHeaderBytes]; next != end; group += 3) {
-      const uint32_t bits = LoadRegisterGroup(group);
-      for (int shift = 0; shift < 24; shift += 6, ++next)
-        *next = std::max(*next, static_cast<uint8_t>(bits >> shift & 63));
-    }
-    return;
-  }
   for (size_t at = kHeaderBytes; at < bytes_.size();) {
     const SparseRun run = SparseRun::At(bytes_, at);
     if (std::cmp_greater(run.length, end - next)) return;
@@ -172,9 +168,8 @@ void HyperLogLog::MakeDense() {
   Registers registers{};
   MergeInto(registers);
   bytes_[kEncodingAt] = 0;
-  bytes_.resize(kHeaderBytes);
   bytes_.resize(kDenseBytes);
-  for (size_t index = 0; index < kRegisters; ++index) RaiseDense(index, registers[index]);
+  WriteDense(registers, &bytes_[kHeaderBytes]);
 }
 
 bool HyperLogLog::RaiseDense(size_t index, uint8_t rank) {
@@ -229,8 +224,7 @@ void HyperLogLog::JoinRuns(size_t at) {
 
 int64_t HyperLogLog::Estimate(const Registers& registers) {
   constexpr double kAll = kRegisters;
-  std::array<uint32_t, 64> with_rank{};
-  for (const uint8_t rank : registers) ++with_rank[rank];
+  const RankCounts with_rank = CountRanks(registers);
   if (with_rank[0] == kRegisters) return 0;
   double sum = kAll * ErtlTau(1 - with_rank[kRankBits + 1] / kAll);
   for (size_t rank = kRankBits; rank > 0; --rank) sum = (sum + with_rank[rank]) / 2;

@@ -1,22 +1,22 @@
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
 
 #include "store/base/result.h"
+#include "store/hyperloglog/registers.h"
 
 namespace cloakroom {
 
 /// An editable copy of a string in Redis's HyperLogLog format, which README.md describes.
 class HyperLogLog {
  public:
-  static constexpr size_t kRegisters = 16384;
+  static constexpr size_t kRegisters = kHllRegisters;
   static constexpr size_t kHeaderBytes = 16;
   static constexpr size_t kDenseBytes = kHeaderBytes + kRegisters * 6 / 8;
-  using Registers = std::array<uint8_t, kRegisters>;
+  using Registers = HllRegisters;
 
   /// Creates an empty, sparse value.
   HyperLogLog();

@@ -5,50 +5,123 @@
 #include <cstring>
 #include <functional>
 
+#include "store/base/coding.h"
+#include "store/base/vectorized.h"
+
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kWordBits = 64;
+constexpr size_t kBitBlockBytes = 128;  // loops of a fixed length become vector instructions
 
-/// Returns the 64 bits at bit `offset`, in unspecified order. `offset` must be a multiple of 8.
-uint64_t WordAt(std::string_view value, uint64_t offset) {
-  uint64_t word = 0;
-  std::memcpy(&word, value.data() + offset / 8, sizeof word);
-  return word;
+using BitLanes = uint64_t __attribute__((vector_size(32)));
+
+/// Adds the two bits of `added` in each position to the one in `sum`, as a full adder does.
+[[gnu::always_inline]] inline void AddLanes(BitLanes& sum, const BitLanes* added, BitLanes& carry) {
+  const BitLanes differ = added[0] ^ added[1];
+  carry = (added[0] & added[1]) | (differ & sum);
+  sum ^= differ;
 }
 
-bool WordFits(uint64_t offset, uint64_t end) {
-  return offset % 8 == 0 && end - offset >= kWordBits;
+[[gnu::always_inline]] inline uint64_t CountLanes(const BitLanes& lanes) {
+  return static_cast<uint64_t>(std::popcount(lanes[0]) + std::popcount(lanes[1]) +
+                               std::popcount(lanes[2]) + std::popcount(lanes[3]));
+}
+
+/// Sums eight vectors at a time in each bit position, and counts only the carries (Harley and
+/// Seal).
+CLOAKROOM_VECTORIZED uint64_t CountBitsOfBytes(const char* at, size_t size) {
+  const char* const end = at + size;
+  BitLanes ones{}, twos{}, fours{};
+  uint64_t count = 0;
+  while (end - at >= static_cast<ptrdiff_t>(8 * sizeof(BitLanes))) {
+    BitLanes read[2], pairs[4], quads[2], eights;
+#pragma GCC unroll 4
+    for (BitLanes& pair : pairs) {
+      std::memcpy(&read[0], at, sizeof(BitLanes));
+      std::memcpy(&read[1], at + sizeof(BitLanes), sizeof(BitLanes));
+      at += sizeof read;
+      AddLanes(ones, read, pair);
+    }
+    AddLanes(twos, &pairs[0], quads[0]);
+    AddLanes(twos, &pairs[2], quads[1]);
+    AddLanes(fours, quads, eights);
+    count += 8 * CountLanes(eights);
+  }
+  count += 4 * CountLanes(fours) + 2 * CountLanes(twos) + CountLanes(ones);
+  for (; end - at >= 8; at += 8)
+    count += static_cast<uint64_t>(std::popcount(LoadInt<uint64_t>(at)));
+  for (; at != end; ++at) count += static_cast<uint64_t>(std::popcount(static_cast<uint8_t>(*at)));
+  return count;
+}
+
+/// The number of leading bytes that equal `byte`.
+CLOAKROOM_VECTORIZED size_t CountLeadingBytes(const char* bytes, size_t size, char byte) {
+  size_t at = 0;
+  for (; size - at >= 4 * kBitBlockBytes; at += 4 * kBitBlockBytes) {
+    uint8_t differs = 0;
+    for (size_t i = 0; i < 4 * kBitBlockBytes; ++i)
+      differs |= static_cast<uint8_t>(bytes[at + i] ^ byte);
+    if (differs != 0) break;
+  }
+  const uint64_t word = byte == 0 ? 0 : UINT64_MAX;
+  while (size - at >= 8 && LoadInt<uint64_t>(bytes + at) == word) at += 8;
+  while (at < size && bytes[at] == byte) ++at;
+  return at;
+}
+
+template <typename Operation>
+[[gnu::always_inline]] inline void MergeBytesBy(char* __restrict to, const char* __restrict from,
+                                                size_t size, Operation operation) {
+  size_t at = 0;
+  for (; size - at >= kBitBlockBytes; at += kBitBlockBytes)
+    for (size_t i = 0; i < kBitBlockBytes; ++i)
+      to[at + i] = static_cast<char>(operation(to[at + i], from[at + i]));
+  for (; at < size; ++at) to[at] = static_cast<char>(operation(to[at], from[at]));
+}
+
+enum class BitMerge : uint8_t { kAnd, kOr, kXor, kAndNot };
+
+CLOAKROOM_VECTORIZED void MergeBytes(char* __restrict to, const char* __restrict from, size_t size,
+                                     BitMerge merge) {
+  switch (merge) {
+    case BitMerge::kAnd:
+      return MergeBytesBy(to, from, size, std::bit_and());
+    case BitMerge::kOr:
+      return MergeBytesBy(to, from, size, std::bit_or());
+    case BitMerge::kXor:
+      return MergeBytesBy(to, from, size, std::bit_xor());
+    case BitMerge::kAndNot:
+      return MergeBytesBy(to, from, size, [](char left, char right) { return left & ~right; });
+  }
 }
 
 /// Combines `value` into the start of `result`, which must be at least as long.
-template <typename Operation>
-void Merge(std::string& result, std::string_view value, Operation operation) {
-  std::transform(value.begin(), value.end(), result.begin(), result.begin(),
-                 [&](char from, char to) { return static_cast<char>(operation(to, from)); });
+void Merge(std::string& result, std::string_view value, BitMerge merge) {
+  MergeBytes(result.data(), value.data(), value.size(), merge);
 }
 
 std::string Union(std::span<const std::string_view> values, size_t size) {
   std::string result(size, '\0');
-  for (const std::string_view value : values) Merge(result, value, std::bit_or());
+  for (const std::string_view value : values) Merge(result, value, BitMerge::kOr);
   return result;
 }
 
 void Intersect(std::string& result, std::string_view value) {
-  Merge(result, value, std::bit_and());
+  Merge(result, value, BitMerge::kAnd);
   std::fill(result.begin() + static_cast<std::ptrdiff_t>(value.size()), result.end(), '\0');
 }
 
 void Subtract(std::string& result, std::string_view value) {
-  Merge(result, value, [](char to, char from) { return to & ~from; });
+  Merge(result, value, BitMerge::kAndNot);
 }
 
 std::string InExactlyOne(std::span<const std::string_view> values, size_t size) {
   std::string any(size, '\0'), several(size, '\0');
   for (const std::string_view value : values) {
-    for (size_t i = 0; i < value.size(); ++i)
-      several[i] = static_cast<char>(several[i] | (any[i] & value[i]));
-    Merge(any, value, std::bit_or());
+    std::string again(value);
+    Merge(again, std::string_view(any).substr(0, value.size()), BitMerge::kAnd);
+    Merge(several, again, BitMerge::kOr);
+    Merge(any, value, BitMerge::kOr);
   }
   Subtract(any, several);
   return any;
@@ -72,26 +145,17 @@ bool BitAt(std::string_view value, uint64_t offset) {
 
 uint64_t CountBits(std::string_view value, BitRange range) {
   uint64_t count = 0;
-  for (uint64_t at = range.begin; at < range.end;) {
-    if (WordFits(at, range.end)) {
-      count += static_cast<uint64_t>(std::popcount(WordAt(value, at)));
-      at += kWordBits;
-    } else {
-      count += BitAt(value, at++) ? 1 : 0;
-    }
-  }
-  return count;
+  auto [begin, end] = range;
+  for (; begin < end && begin % 8 != 0; ++begin) count += BitAt(value, begin) ? 1 : 0;
+  for (; begin < end && end % 8 != 0; --end) count += BitAt(value, end - 1) ? 1 : 0;
+  return count + CountBitsOfBytes(value.data() + begin / 8, (end - begin) / 8);
 }
 
 std::optional<uint64_t> FindBit(std::string_view value, BitRange range, bool bit) {
-  const uint64_t without = bit ? 0 : ~uint64_t{0};
-  for (uint64_t at = range.begin; at < range.end;) {
-    if (WordFits(at, range.end) && WordAt(value, at) == without)
-      at += kWordBits;
-    else if (BitAt(value, at) == bit)
-      return at;
-    else
-      ++at;
+  for (uint64_t at = range.begin; at < range.end; ++at) {
+    if (at % 8 == 0)
+      at += 8 * CountLeadingBytes(value.data() + at / 8, (range.end - at) / 8, bit ? '\0' : '\xff');
+    if (at < range.end && BitAt(value, at) == bit) return at;
   }
   return std::nullopt;
 }
@@ -115,7 +179,7 @@ std::string CombineBits(BitOperation operation, std::span<const std::string_view
       break;
     case BitOperation::kXor:
       result.resize(size);
-      for (const std::string_view value : values) Merge(result, value, std::bit_xor());
+      for (const std::string_view value : values) Merge(result, value, BitMerge::kXor);
       break;
     case BitOperation::kNot:
       result.assign(size, '\xff');

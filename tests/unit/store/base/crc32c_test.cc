@@ -30,11 +30,11 @@ TEST(Crc32cTest, GivesTheSumsOfTheStandard) {
 // can also be computed piece by piece.
 TEST(Crc32cTest, BothWaysAgreeOnAnyPiece) {
   std::mt19937_64 random(3);
-  std::string bytes(1000, '\0');
+  std::string bytes(5100, '\0');
   for (char& byte : bytes) byte = static_cast<char>(random());
   for (int i = 0; i < 2000; ++i) {
     const size_t from = random() % 100;
-    const size_t size = random() % 900;
+    const size_t size = random() % (i % 2 == 0 ? 900 : 5000);
     const size_t cut = random() % (size + 1);
     const std::string_view piece = std::string_view(bytes).substr(from, size);
     const uint32_t sum = Crc32c(piece);

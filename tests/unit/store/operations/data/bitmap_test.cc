@@ -32,6 +32,38 @@ TEST(BitmapTest, WordsAgreeWithSingleBits) {
   }
 }
 
+TEST(BitmapTest, BlocksAgreeWithSingleBytes) {
+  std::mt19937 random(1);
+  for (size_t size = 1; size < 1300; size += 1 + random() % 9) {
+    std::string left(size, '\0');
+    std::string right = left;
+    std::string both = left, either = left, one = left, only_left = left;
+    uint64_t count = 0;
+    for (size_t i = 0; i < size; ++i) {
+      left[i] = static_cast<char>(random());
+      right[i] = static_cast<char>(random());
+      both[i] = static_cast<char>(left[i] & right[i]);
+      either[i] = static_cast<char>(left[i] | right[i]);
+      one[i] = static_cast<char>(left[i] ^ right[i]);
+      only_left[i] = static_cast<char>(left[i] & ~right[i]);
+      for (uint64_t bit = 0; bit < 8; ++bit) count += BitAt(left, 8 * i + bit) ? 1 : 0;
+    }
+    const std::string_view values[] = {left, right};
+    ASSERT_EQ(CountBits(left, {0, 8 * size}), count);
+    ASSERT_EQ(CombineBits(BitOperation::kAnd, values), both);
+    ASSERT_EQ(CombineBits(BitOperation::kOr, values), either);
+    ASSERT_EQ(CombineBits(BitOperation::kXor, values), one);
+    ASSERT_EQ(CombineBits(BitOperation::kOne, values), one);
+    ASSERT_EQ(CombineBits(BitOperation::kOnlyFirst, values), only_left);
+    for (const bool bit : {false, true}) {
+      std::string value(1300, bit ? '\0' : '\xff');
+      value[size] = static_cast<char>(value[size] ^ 0x10);
+      ASSERT_EQ(FindBit(value, {1, 8 * value.size()}, bit), 8 * size + 3);
+      ASSERT_EQ(FindBit(value, {1, 8 * size + 3}, bit), std::nullopt);
+    }
+  }
+}
+
 TEST(BitmapTest, ShorterValuesCountAsZeros) {
   const std::string_view values[] = {"\xf0\x0f", "\xcc", "\xaa\x03\x01"};
   EXPECT_EQ(CombineBits(BitOperation::kAnd, values), "\x80\0\0"sv);
