@@ -8,6 +8,7 @@
 #include "store/collections/compact.h"
 #include "store/collections/element_table.h"
 #include "store/collections/hash_value.h"
+#include "store/collections/name_filter.h"
 #include "store/collections/timed_walk.h"
 #include "store/op/op_reader.h"
 #include "store/op/write_batch.h"
@@ -100,9 +101,10 @@ bool DeleteTimedFields(CollectionEdit& edit, ElementReader names) {
 // Compact hashes without deadlines
 
 /// Overwrites or appends a field of a compact hash, in O(size). Returns true if the field is new.
-bool CompactPut(std::string& compact, std::string_view field, std::string_view value) {
+bool CompactPut(std::string& compact, NameFilter& names, std::string_view field,
+                std::string_view value) {
   CompactItem name, old;
-  if (!CompactFind(compact, field, 2, name, &old)) {
+  if (names.Add(field) || !CompactFind(compact, field, 2, name, &old)) {
     AppendSized(compact, field);
     AppendSized(compact, value);
     return true;
@@ -160,13 +162,16 @@ void PutFields(CollectionEdit& edit, ElementReader elements, size_t count) {
   compact.assign(entry != nullptr ? entry->value() : std::string_view());
   size_t fields = CompactCount(compact) / 2;
   bool wide = entry != nullptr && entry->encoding() == Encoding::kWide;
+  NameFilter names(count);
+  if (names.is_used() && entry != nullptr)
+    HashForEach(*entry, kBeforeAllDeadlines, [&](const Element& each) { names.Add(each.name); });
   while (elements.more()) {
     const ElementReader rest = elements;
     const std::string_view field = elements.Next();
     const std::string_view value = elements.Next();
     wide |= std::max(field.size(), value.size()) > limits.hash_value_bytes_max;
     const bool fits = !wide || compact.size() + field.size() + value.size() <= kCompactBytesMax;
-    if (fits && CompactPut(compact, field, value)) ++fields;
+    if (fits && CompactPut(compact, names, field, value)) ++fields;
     if (!fits || fields > limits.hash_entries_max)
       return edit.BecomeLarge(TableOfFields(compact, rest, count, edit.context().seed));
   }

@@ -6,6 +6,7 @@
 #include "store/collections/compact.h"
 #include "store/collections/element_table.h"
 #include "store/collections/intset.h"
+#include "store/collections/name_filter.h"
 #include "store/collections/set_value.h"
 #include "store/op/op_reader.h"
 #include "store/op/write_batch.h"
@@ -18,6 +19,7 @@ struct SmallSet {
   std::string& bytes;
   Encoding form;  // The encoding is kIntset or kPlain.
   size_t size;
+  NameFilter members;  // used with kPlain
 
   /// Adds `member`. Returns false if the set would outgrow its compact encoding.
   [[nodiscard]] bool Add(std::string_view member, uint32_t intset_max) {
@@ -34,7 +36,7 @@ struct SmallSet {
       IntsetToCompact();
     }
     CompactItem item;
-    if (CompactFind(bytes, member, 1, item)) return true;
+    if (!members.Add(member) && CompactFind(bytes, member, 1, item)) return true;
     if (size >= kCompactMembersMax || bytes.size() + member.size() > kCompactBytesMax) return false;
     AppendSized(bytes, member);
     ++size;
@@ -55,7 +57,10 @@ struct SmallSet {
  private:
   void IntsetToCompact() {
     std::string compact;
-    ForEachDigits([&compact](std::string_view member) { AppendSized(compact, member); });
+    ForEachDigits([&](std::string_view member) {
+      AppendSized(compact, member);
+      members.Add(member);
+    });
     bytes.assign(compact);
     form = Encoding::kPlain;
   }
@@ -77,11 +82,13 @@ void PutTableMembers(CollectionEdit& edit, ElementReader members) {
 
 void PutMembers(CollectionEdit& edit, ElementReader members, size_t count) {
   if (edit.is_large()) return PutTableMembers(edit, members);
-  SmallSet set{edit.context().scratch, Encoding::kIntset, 0};
+  SmallSet set{edit.context().scratch, Encoding::kIntset, 0, NameFilter(count)};
   if (const Entry* const entry = edit.entry()) {
     set.form = entry->encoding();
     set.bytes.assign(entry->value());
     set.size = SetSize(*entry);
+    if (set.members.is_used() && set.form == Encoding::kPlain)
+      SetForEach(*entry, [&set](std::string_view member) { set.members.Add(member); });
   } else {
     set.bytes.clear();
   }

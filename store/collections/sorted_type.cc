@@ -5,6 +5,7 @@
 #include <string>
 #include <unordered_set>
 
+#include "store/collections/name_filter.h"
 #include "store/collections/sorted_value.h"
 #include "store/op/write_batch.h"
 
@@ -23,23 +24,31 @@ void RemoveFromSmall(SmallItems& items, std::string_view member) {
 
 /// Adds members to a small sorted set. If the set outgrows the compact encoding, converts it and
 /// leaves the remaining `pairs` unread.
-void PutIntoSmall(CollectionEdit& edit, ElementReader& pairs) {
+void PutIntoSmall(CollectionEdit& edit, ElementReader& pairs, size_t count) {
   const CompactLimits& limits = edit.context().limits;
   bool is_wide = edit.entry() != nullptr && edit.entry()->encoding() == Encoding::kWide;
   SmallItems items(edit);
   std::string item;
   std::string compact;
+  NameFilter members(count);
+  if (const ItemView old = items.view(); members.is_used())
+    old.ForEach(old.all(), false,
+                [&members](std::string_view each) { members.Add(Scored::MemberOf(each)); });
+  std::optional<Scored> greatest;  // if known: dumps and stored results are in ascending order
   for (; pairs.more(); item.clear(), compact.clear()) {
     ElementReader rest = pairs;
     const Scored scored = NextScored(rest);
-    RemoveFromSmall(items, scored.member);
+    if (!members.Add(scored.member)) RemoveFromSmall(items, scored.member);
     is_wide = is_wide || scored.member.size() > limits.sorted_member_bytes_max;
     if (items.size() >= limits.sorted_entries_max ||
         (is_wide && items.size_bytes() + scored.member.size() > kCompactBytesMax))
       return items.BecomeLarge(std::make_unique<LargeSortedSet>(edit.context().seed));
     scored.AppendTo(item);
     AppendSized(compact, item);
-    items.Splice({SortedRank(items.view(), scored), 0}, compact, 1);
+    const size_t rank =
+        greatest && *greatest < scored ? items.size() : SortedRank(items.view(), scored);
+    if (rank == items.size()) greatest = scored;
+    items.Splice({rank, 0}, compact, 1);
     pairs = rest;
   }
   items.WriteBack(is_wide ? Encoding::kWide : Encoding::kPlain);
@@ -111,7 +120,7 @@ class SortedSetType final : public NamedType {
       return any_left;
     }
     if (op.kind == OpKind::kSortedRemove) return RemoveScored(edit, elements);
-    if (!edit.is_large()) PutIntoSmall(edit, elements);
+    if (!edit.is_large()) PutIntoSmall(edit, elements, op.count);
     ForEachRun(elements, /*has_values=*/true, [&edit](ElementRun members) {
       LargeSortedSet::Of(*edit.entry()).PutAll(members, edit.context().scratch);
     });

@@ -91,15 +91,14 @@ Result<void> AnswerCombination(CommandContext& ctx, Args args, Combine combine, 
   // Seed the temporary hash tables with the first key's hash, which clients cannot predict.
   const uint64_t seed = ctx.Ref(args[count_at + 1]).position.hash;
   TRY_VOID(CheckScratch(ctx, ScratchOf(ctx, given, combine)));
-  const ScoredList result = combine == Combine::kUnion
-                                ? UniteScores(std::move(given.sets), given.aggregate, seed)
-                            : combine == Combine::kDifference
-                                ? SubtractScores(given.sets, seed)
-                                : IntersectScores(std::move(given.sets), given.aggregate,
-                                                  given.limit == 0 ? SIZE_MAX : given.limit);
-  if (count_at == 2) return StoreScored(ctx, args, result.members, reply);
   if (combine == Combine::kIntersectionSize)
-    return reply.Integer(static_cast<int64_t>(result.members.size()));
+    return reply.Integer(static_cast<int64_t>(
+        CountCommon(std::move(given.sets), given.limit == 0 ? SIZE_MAX : given.limit)));
+  const ScoredList result =
+      combine == Combine::kUnion        ? UniteScores(std::move(given.sets), given.aggregate, seed)
+      : combine == Combine::kDifference ? SubtractScores(given.sets, seed)
+                                        : IntersectScores(std::move(given.sets), given.aggregate);
+  if (count_at == 2) return StoreScored(ctx, args, result.members, reply);
   return WriteAllScored(result.members, ScoresIf(given.with_scores, reply), reply);
 }
 

@@ -59,7 +59,10 @@ void Distinct::Rehash(size_t cells) {
 
 bool FirstOccurrences::IsFirst(size_t place) {
   const std::string_view text = strings_[place];
-  if (strings_.size() > kCompareMax * stride_) return seen_.Insert(text);
+  if (strings_.size() > kCompareMax * stride_) {
+    if (seen_.size() == 0) seen_.Reserve(strings_.size() / stride_);
+    return seen_.Insert(text);
+  }
   for (size_t earlier = 0; earlier < place; earlier += stride_) {
     if (strings_[earlier] == text) return false;
   }

@@ -20,10 +20,11 @@ bool IsPlainSet(const WeightedSet& set) {
 }
 
 /// Visits members until `visit` returns false. The members stay valid for the lifetime of `names`.
-void WhileScored(const WeightedSet& set, MemberList& names, FunctionRef<bool(Scored)> visit) {
+void WhileScored(const WeightedSet& set, MemberList& names, FunctionRef<bool(Scored)> visit,
+                 bool descends = false) {
   if (!IsPlainSet(set)) {
     const ItemView items(set.entry);
-    return items.While(items.all(), false,
+    return items.While(items.all(), descends,
                        [&visit](std::string_view item) { return visit(Scored::Of(item)); });
   }
   bool goes_on = true;
@@ -63,7 +64,10 @@ void PutSmallestFirst(std::vector<WeightedSet>& sets) {
   for (size_t i = 0; i < sets.size(); ++i) sets[i] = given[order[i].second];
 }
 
-void PutInOrder(ScoredList& list) { std::sort(list.members.begin(), list.members.end()); }
+void PutInOrder(ScoredList& list) {
+  std::vector<Scored>& members = list.members;
+  if (!std::is_sorted(members.begin(), members.end())) std::sort(members.begin(), members.end());
+}
 
 }  // namespace
 
@@ -89,7 +93,7 @@ ScoredList UniteScores(std::vector<WeightedSet> sets, Aggregate aggregate, uint6
   return result;
 }
 
-ScoredList IntersectScores(std::vector<WeightedSet> sets, Aggregate aggregate, size_t count_max) {
+ScoredList IntersectScores(std::vector<WeightedSet> sets, Aggregate aggregate) {
   PutSmallestFirst(sets);
   ScoredList result;
   WhileScored(sets[0], result.names, [&](Scored each) {
@@ -100,10 +104,26 @@ ScoredList IntersectScores(std::vector<WeightedSet> sets, Aggregate aggregate, s
       each.score = Aggregated(each.score, Weighted(*score, sets[i], aggregate), aggregate);
     }
     result.members.push_back(each);
-    return result.members.size() < count_max;
+    return true;
   });
   PutInOrder(result);
   return result;
+}
+
+// Starts at the highest scores, as Redis does, and so reaches the limit as early on the same data.
+size_t CountCommon(std::vector<WeightedSet> sets, size_t count_max) {
+  PutSmallestFirst(sets);
+  MemberList names;
+  size_t count = 0;
+  const auto counts = [&](Scored each) {
+    const auto has_it = [&](const WeightedSet& set) {
+      return ScoreIn(set, each.member).has_value();
+    };
+    if (std::all_of(sets.begin() + 1, sets.end(), has_it)) ++count;
+    return count < count_max;
+  };
+  WhileScored(sets[0], names, counts, /*descends=*/true);
+  return count;
 }
 
 // Each subtracted set is either scanned or probed member by member, whichever takes fewer steps.

@@ -30,9 +30,9 @@ struct ScoredList {
 /// `seed` keys a temporary hash table.
 [[nodiscard]] ScoredList UniteScores(std::vector<WeightedSet> sets, Aggregate aggregate,
                                      uint64_t seed);
-/// Stops when it has found `count_max` members.
-[[nodiscard]] ScoredList IntersectScores(std::vector<WeightedSet> sets, Aggregate aggregate,
-                                         size_t count_max);
+[[nodiscard]] ScoredList IntersectScores(std::vector<WeightedSet> sets, Aggregate aggregate);
+/// The size of the intersection. Stops when it has found `count_max` members.
+[[nodiscard]] size_t CountCommon(std::vector<WeightedSet> sets, size_t count_max);
 /// The members that only the first set has, with their scores in it.
 [[nodiscard]] ScoredList SubtractScores(const std::vector<WeightedSet>& sets, uint64_t seed);
 
