@@ -1,6 +1,7 @@
 #include "redis_compat/script/lua_json.h"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <lua.hpp>
@@ -29,6 +30,15 @@ constexpr lua_Integer kOthersKeepBytes = 1 << 10;
 constexpr int kUsualDepthMax = 1000;
 constexpr const char* kNewInstance = "new cjson";  // the registry key of cjson's constructor
 
+/// How many bytes escaping adds to each character.
+constexpr auto kEscapeGrowth = [] {
+  std::array<uint8_t, 256> growth{};
+  std::fill_n(growth.begin(), ' ', kEscapeBytes - 1);
+  growth[127] = kEscapeBytes - 1;
+  growth['"'] = growth['\\'] = growth['/'] = 1;
+  return growth;
+}();
+
 /// The Lua upvalues of the wrapper around cjson.encode.
 enum Upvalue : int { kOriginal = 1, kKeepBuffer, kSparseArray, kMaxDepth, kKeepsBytes };
 
@@ -51,12 +61,9 @@ struct TextSize {
     const char* const text = lua_tolstring(lua, index, &size);
     longest_string = std::max<uint64_t>(longest_string, size);
     bytes += size + 3;
-    for (const unsigned char c : std::string_view(text, size)) {
-      if (c < ' ' || c == 127)
-        bytes += kEscapeBytes - 1;
-      else if (c == '"' || c == '\\' || c == '/')
-        ++bytes;
-    }
+    uint64_t escapes = 0;
+    for (const unsigned char c : std::string_view(text, size)) escapes += kEscapeGrowth[c];
+    bytes += escapes;
   }
 
   /// Adds the size of the value on top of the stack, which is nested in `depth` tables.

@@ -195,6 +195,7 @@ struct Loading {
 int LoadProtected(lua_State* lua) {
   Loading& loading = *static_cast<Loading*>(lua_touserdata(lua, 1));
   loading.status = CompileLua(lua, loading.text, "@user_script");
+  lua_gc(lua, LUA_GCSTOP, 0);  // Collect decides when a step pays
   if (loading.status != 0) return 1;
   loading.function = luaL_ref(lua, LUA_REGISTRYINDEX);
   return 0;
@@ -229,14 +230,13 @@ class Unlimited {
 struct ScriptEngine::Impl {
   ScriptState state;
   lua_State* lua = nullptr;
-  uint64_t runs = 0;
   size_t text_bytes = 0;
   // The map keys point into the Script objects.
   absl::flat_hash_map<std::string_view, std::unique_ptr<Script>> by_text;
   absl::flat_hash_map<std::string_view, const Script*> by_sha;
 
-  size_t unkept = 0;
-  size_t living_bytes = 0;  // used memory after the last collection
+  std::list<const Script*> unkept;  // those not loaded with `keep`, least recently used first
+  size_t living_bytes = 0;          // used memory after the last collection
   bool collects = false;
 
   std::string account;
@@ -280,7 +280,8 @@ void ScriptEngine::Impl::Open() {
 void ScriptEngine::Impl::Close() {
   by_sha.clear();
   by_text.clear();
-  text_bytes = unkept = 0;
+  unkept.clear();
+  text_bytes = 0;
   state.lua = nullptr;
   lua_close(lua);
 }
@@ -304,10 +305,8 @@ void ScriptEngine::Impl::Collect() {
 
 /// Evicts the least recently used script that was not loaded with `keep`.
 void ScriptEngine::Impl::ForgetOne() {
-  auto oldest = by_text.end();
-  for (auto at = by_text.begin(); at != by_text.end(); ++at)
-    if (!at->second->kept && (oldest == by_text.end() || at->second->used < oldest->second->used))
-      oldest = at;
+  const auto oldest = by_text.find(unkept.front()->text);
+  unkept.pop_front();
   CHECK(oldest != by_text.end());
   const std::unique_ptr<Script> script = std::move(oldest->second);
   by_text.erase(oldest);
@@ -315,7 +314,6 @@ void ScriptEngine::Impl::ForgetOne() {
   const Unlimited unlimited(state);
   luaL_unref(lua, LUA_REGISTRYINDEX, script->function);
   text_bytes -= script->text.capacity() + sizeof(Script);
-  --unkept;
 }
 
 ScriptEngine::ScriptEngine(ScriptHost& host, const Options& options)
@@ -337,7 +335,7 @@ Result<const Script*> ScriptEngine::Load(std::string_view text, bool keep) {
   Impl& impl = *impl_;
   if (const auto known = impl.by_text.find(text); known != impl.by_text.end()) {
     Script& script = *known->second;
-    if (keep && !std::exchange(script.kept, true)) --impl.unkept;
+    if (keep && !std::exchange(script.kept, true)) impl.unkept.erase(script.place);
     return &script;
   }
   TRY(const Shebang shebang, ReadShebang(text));
@@ -358,14 +356,14 @@ Result<const Script*> ScriptEngine::Load(std::string_view text, bool keep) {
     if (status != LUA_ERRMEM) break;
   }
   if (status != 0) return Fail(Code::kInvalid, "Error compiling script (new function): {}", why);
-  if (!keep && impl.unkept == kUnkeptMax) {
+  if (!keep && impl.unkept.size() == kUnkeptMax) {
     impl.ForgetOne();
     ++evictions_;
   }
   const Sha1Text sha = Sha1TextOf(text);
-  auto script = std::make_unique<Script>(Script{
-      std::string(text), {sha.data(), sha.size()}, shebang, loading.function, keep, impl.runs});
-  if (!keep) ++impl.unkept;
+  auto script = std::make_unique<Script>(
+      Script{std::string(text), {sha.data(), sha.size()}, shebang, loading.function, keep});
+  if (!keep) script->place = impl.unkept.insert(impl.unkept.end(), script.get());
   impl.text_bytes += script->text.capacity() + sizeof(Script);
   impl.by_sha.emplace(script->sha, script.get());
   const std::string_view key = script->text;
@@ -407,7 +405,7 @@ void ScriptEngine::Run(const Script& script, std::span<const std::string_view> k
     AppendErrorLine("ERR " + std::string(error == nullptr ? "the script has ended" : error), out);
   }
   lua_settop(lua, kErrorHandler);
-  script.used = ++impl.runs;
+  if (!script.kept) impl.unkept.splice(impl.unkept.end(), impl.unkept, script.place);
   impl.state.built_bytes = 0;
   ClearBuffer(impl.state.reply, ScriptHost::kKeptBytesMax);
   impl.Collect();

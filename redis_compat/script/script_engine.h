@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <span>
 #include <string>
@@ -21,9 +22,9 @@ struct Script {
   Shebang shebang;
   int function = 0;  // reference in Lua's registry
   bool kept = false;
-  mutable uint64_t used = 0;        // the number of the last run that used this script
-  mutable uint64_t mark = 0;        // reserved for the caller; the engine ignores it
-  mutable bool grows_keys = false;  // likewise
+  std::list<const Script*>::iterator place{};  // unless kept: in the order of their last use
+  mutable uint64_t mark = 0;                   // reserved for the caller; the engine ignores it
+  mutable bool grows_keys = false;             // likewise
 };
 
 /// A script invocation, with the client's KEYS and ARGV.
