@@ -134,7 +134,8 @@ file(GLOB_RECURSE store_files CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} s
 file(GLOB_RECURSE server_files CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} redis_compat/*.cc)
 # The units start in this order, which keeps two cores busy until the end. The first one does not
 # wait for the precompiled headers.
-set(frequent "modules/(data|rows|sessions|server/(connection|pubsub|scripting|transactions))")
+set(frequent
+    "modules/(data|rows|sessions|server/(connection|info[.]|pubsub|scripting|transactions))")
 cloakroom_unit(store control cold "(cluster/failover|cluster/node|merge|restore)/")
 set_target_properties(store_control PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 cloakroom_unit(store core hot

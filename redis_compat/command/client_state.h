@@ -166,7 +166,6 @@ struct ClientState {
     size_t query_buffer_bytes = 0;
     size_t query_buffer_free_bytes = 0;
     size_t output_buffer_bytes = 0;
-    size_t output_buffer_max_bytes = 0;
     uint64_t net_input_bytes = 0;
     uint64_t net_output_bytes = 0;
   } usage;

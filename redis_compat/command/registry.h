@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -265,6 +266,7 @@ struct Command {
   std::string full_name;  // "get", "client|id"
   std::string called;     // the name that clients use: the spec's, unless renamed
   mutable CommandStats stats;
+  mutable std::array<std::string, 2> info;  // COMMAND's reply in RESP2 and RESP3, once asked for
   std::vector<std::unique_ptr<Command>> subcommands;
 };
 

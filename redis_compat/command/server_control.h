@@ -71,6 +71,8 @@ struct ServerMetrics {
   double output_kbps = 0;
   uint64_t connected_clients = 0;
   uint64_t blocked_clients = 0;      // with a suspended command, such as during CLIENT PAUSE
+  uint64_t input_buffer_max = 0;     // the largest among the clients with over 32 KiB of buffers
+  uint64_t output_buffer_max = 0;    // likewise
   uint64_t blocking_keys = 0;        // keys that blocked clients wait for
   uint64_t blocking_group_keys = 0;  // those of them that XREADGROUP waits for
   uint64_t max_clients = 0;

@@ -2,10 +2,13 @@
 
 #include "redis_compat/config/config_options.h"
 
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 #include <limits>
 #include <optional>
 #include <type_traits>
+#include <unordered_map>
 
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/versions.h"
@@ -431,11 +434,16 @@ constexpr Option kOptions[] = {
 std::span<const Option> AllOptions() { return kOptions; }
 
 const Option* FindOption(std::string_view name) {
-  for (const Option& option : kOptions)
-    if (EqualsIgnoreCase(option.name, name) ||
-        (!option.alias.empty() && EqualsIgnoreCase(option.alias, name)))
-      return &option;
-  return nullptr;
+  static const auto kByName = [] {
+    std::unordered_map<std::string_view, const Option*> by_name;
+    for (const Option& option : kOptions) {
+      by_name.emplace(option.name, &option);
+      if (!option.alias.empty()) by_name.emplace(option.alias, &option);
+    }
+    return by_name;
+  }();
+  const auto found = kByName.find(absl::AsciiStrToLower({name.data(), name.size()}));
+  return found == kByName.end() ? nullptr : found->second;
 }
 
 }  // namespace cloakroom

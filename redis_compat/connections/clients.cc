@@ -213,8 +213,6 @@ void Clients::ForEach(FunctionRef<void(ClientState&)> visit) {
     client.usage.query_buffer_free_bytes =
         input.own_bytes() - std::min(input.own_bytes(), input.size());
     client.usage.output_buffer_bytes = connection->PendingBytes();
-    client.usage.output_buffer_max_bytes =
-        std::max(client.usage.output_buffer_max_bytes, connection->output.memory_bytes());
     visit(client);
   }
   peers_.ForEach(visit);
@@ -277,13 +275,21 @@ size_t Clients::UnsentBytes() const {
 }
 
 size_t Clients::CountWaiting() const {
-  return static_cast<size_t>(std::ranges::count_if(connections_, [](const auto& each) {
-    const Connection& connection = *each.second;
-    // A client that this node forwards to itself has two connections.
-    if (connection.client.is_blocked()) return !connection.client.origin.is_loopback;
-    return connection.queue == Connection::Queue::kSuspended &&
-           connection.client.wait.capacity() == nullptr;
-  }));
+  using Queue = Connection::Queue;
+  size_t count = 0;
+  // A blocked client is never idle, and most other clients are.
+  for (const Queue queue :
+       {Queue::kFresh, Queue::kBacklog, Queue::kExhausted, Queue::kSuspended, Queue::kForwarding}) {
+    for (const Connection* each = iteration_.queues().First(queue); each != nullptr;
+         each = each->next_in_queue) {
+      const ClientState& client = each->client;
+      // A client that this node forwards to itself has two connections.
+      if (client.is_blocked() ? !client.origin.is_loopback
+                              : queue == Queue::kSuspended && client.wait.capacity() == nullptr)
+        ++count;
+    }
+  }
+  return count;
 }
 
 }  // namespace cloakroom

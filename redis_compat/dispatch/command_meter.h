@@ -22,6 +22,7 @@ class CommandMeter {
   /// The counters of INFO stats and errorstats.
   struct Counters {
     uint64_t commands = 0;
+    uint64_t commands_us = 0;  // EXEC and scripts count only through the commands that they call
     uint64_t error_replies = 0;
     std::map<std::string, uint64_t, std::less<>> errors;  // error counts by prefix
     uint64_t expired_keys_before = 0;    // the keyspace's count of expired keys at the last reset
@@ -39,6 +40,8 @@ class CommandMeter {
     ++counters_.commands;
     ++command.stats.calls;
     command.stats.usec += static_cast<uint64_t>(duration_us);
+    if ((command.spec->flags & (kRunsQueue | kRunsScripts)) == 0)
+      counters_.commands_us += static_cast<uint64_t>(duration_us);
     if (duration_us > LatencyHistograms::kShortUs) [[unlikely]]
       RecordDuration(command, duration_us);
   }

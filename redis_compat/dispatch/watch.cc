@@ -33,6 +33,7 @@ void WatchTable::Watch(ClientState& client, std::string_view key) {
   const bool existed = entry != nullptr;
   const bool is_hash = existed && entry->type() == ValueType::kHash;
   it->second.push_back({&client, existed});
+  if (client.multi.watched.empty()) ++clients_;
   client.multi.watched.push_back({client.db, std::string(key), existed,
                                   is_hash ? HashNextDeadline(*entry, shard_.now()) : kNoDeadline});
   client.multi.watched_bytes += kWatchBytes + 2 * key.size();
@@ -46,7 +47,7 @@ void WatchTable::Unwatch(ClientState& client) {
     if (it->second.empty()) db->second.erase(it);
     if (db->second.empty()) databases_.erase(db);
   }
-  if (!client.multi.watched.empty() && databases_.empty()) shard_.keys().set_observer(nullptr);
+  if (!client.multi.watched.empty() && --clients_ == 0) shard_.keys().set_observer(nullptr);
   // Release the vector's capacity too, because it no longer counts toward the client's memory.
   client.multi.watched = std::vector<ClientState::WatchedKey>();
   client.multi.watched_bytes = 0;

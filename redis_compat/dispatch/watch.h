@@ -29,6 +29,8 @@ class WatchTable final : public KeyObserver {
   void Unwatch(ClientState& client);
   /// Whether a key that the client watches has changed or expired.
   [[nodiscard]] bool Broken(const ClientState& client) const;
+  /// The number of clients that watch a key.
+  [[nodiscard]] size_t clients() const { return clients_; }
   [[nodiscard]] size_t CountKeys() const {
     size_t count = 0;
     for (const auto& [db, keys] : databases_) count += keys.size();
@@ -56,6 +58,7 @@ class WatchTable final : public KeyObserver {
   [[nodiscard]] bool Exists(uint32_t db, std::string_view key) const;
 
   Shard& shard_;
+  size_t clients_ = 0;
   std::unordered_map<uint32_t, KeyMap> databases_;
 };
 

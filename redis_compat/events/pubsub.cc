@@ -50,6 +50,7 @@ void PubSub::Subscribe(ClientState& client, Topic topic, std::string_view name) 
   Subject& subject = it->second;
   const auto [mine, added] = clients_[&client][static_cast<size_t>(topic)].try_emplace(&subject);
   if (added) {
+    if (!client.subscribed() && !client.origin.is_forwarded) ++direct_clients_;
     mine->second = {subject.subscribers.size(), ++serial_};
     subject.subscribers.push_back(&client);
     ++client.pubsub.counts[static_cast<size_t>(topic)];
@@ -109,7 +110,10 @@ void PubSub::Drop(ClientState& client, Topic topic, Subject& subject) {
   mine->second[which].erase(at);
   --client.pubsub.counts[which];
   client.pubsub.memory_bytes -= subject.bytes();
-  if (!client.subscribed()) clients_.erase(mine);
+  if (!client.subscribed()) {
+    clients_.erase(mine);
+    if (!client.origin.is_forwarded) --direct_clients_;
+  }
   if (on_count_) on_count_(topic, subject.name, subject.subscribers.size());
   if (!subject.subscribers.empty()) return;
   if (MayMatchSessionChannel(topic, subject.name)) --session_subjects_;

@@ -78,6 +78,8 @@ class PubSub {
   }
   /// Whether a subscription may match a session channel.
   [[nodiscard]] bool HasSessionListeners() const { return session_subjects_ > 0; }
+  /// The number of clients with subscriptions, without those that other nodes forward.
+  [[nodiscard]] size_t direct_clients() const { return direct_clients_; }
   /// The number of channels or patterns that have subscribers.
   [[nodiscard]] size_t Count(Topic topic) const { return Of(topic).size(); }
   /// The sum of Count over all topics.
@@ -153,6 +155,7 @@ class PubSub {
   OnCount on_count_;
   MayReceive may_receive_ = nullptr;
   size_t session_subjects_ = 0;
+  size_t direct_clients_ = 0;
   std::array<Subjects, kTopics> subjects_;
   std::unordered_map<const ClientState*, Client> clients_;
   uint64_t serial_ = 0;

@@ -25,13 +25,13 @@ class MemoryMeter {
               std::function<size_t()> transfer_bytes);
 
   /// Measures and updates the peak. The first call also records the startup usage. Called ten times
-  /// a second, and takes about 10 us.
+  /// a second.
   void Measure();
   /// Measures at once if the backlog has grown, which can take megabytes between two measurements.
   void WatchBacklog() {
     if (shard_.budget().limited() && shard_.log().capacity_bytes() > backlog_bytes_) Measure();
   }
-  /// Measures and returns all figures of INFO memory. Takes about 50 us.
+  /// Measures and returns all figures of INFO memory.
   [[nodiscard]] MemoryMetrics Read();
 
  private:

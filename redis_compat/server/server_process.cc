@@ -210,6 +210,12 @@ const ServerMetrics& ServerProcess::metrics() const {
   metrics_.connected_clients =
       parts_.clients.size() - parts_.clients.over_limit() - parts_.clients.forwarded();
   metrics_.blocked_clients = parts_.clients.CountWaiting();
+  metrics_.input_buffer_max = metrics_.output_buffer_max = 0;
+  for (const Connection* const each : parts_.iteration.client_memory().Above(size_t{32} << 10)) {
+    metrics_.input_buffer_max = std::max<uint64_t>(metrics_.input_buffer_max, each->input().size());
+    metrics_.output_buffer_max =
+        std::max<uint64_t>(metrics_.output_buffer_max, each->PendingBytes());
+  }
   metrics_.blocking_keys = parts_.iteration.blocking_keys();
   metrics_.blocking_group_keys = parts_.iteration.blocking_group_keys();
   metrics_.stopping = parts_.shutdown.began();

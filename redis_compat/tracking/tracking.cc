@@ -47,7 +47,10 @@ void Tracking::Start(ClientState& client, TrackingMode mode) {
   if (!active()) Observe(true);
   Tracker& tracker = trackers_[client.id];
   tracker.client = &client;
-  if (std::exchange(client.tracking, &tracker) == nullptr) tracker.rights = client.auth.rights;
+  if (std::exchange(client.tracking, &tracker) == nullptr) {
+    tracker.rights = client.auth.rights;
+    if (!client.origin.is_forwarded) ++direct_clients_;
+  }
   RemovePrefixes(tracker);
   *client.tracking = std::move(mode);
   for (const std::string& prefix : tracker.prefixes) {
@@ -62,6 +65,7 @@ void Tracking::Stop(ClientState& client) {
   RemovePrefixes(*TrackerOf(client));
   client.tracking = nullptr;
   trackers_.erase(client.id);
+  if (!client.origin.is_forwarded) --direct_clients_;
   if (!active()) Observe(false);
 }
 

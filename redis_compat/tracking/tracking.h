@@ -52,6 +52,8 @@ class Tracking final : private ChangeObserver, private EventObserver {
   void DropCaches();
 
   [[nodiscard]] bool active() const { return !trackers_.empty(); }
+  /// The number of tracking clients, without those that other nodes forward.
+  [[nodiscard]] size_t direct_clients() const { return direct_clients_; }
   [[nodiscard]] Invalidations& invalidations() { return invalidations_; }
   [[nodiscard]] const std::map<uint64_t, Tracker>& trackers() const { return trackers_; }
   [[nodiscard]] const TrackingTable& table() const { return table_; }
@@ -89,6 +91,7 @@ class Tracking final : private ChangeObserver, private EventObserver {
   TrackingTable table_;
   std::map<uint64_t, Tracker> trackers_;  // by client id
   std::map<size_t, Prefixes> prefixes_;   // of BCAST, by length
+  size_t direct_clients_ = 0;
   uint64_t keys_max_ = 0;
   uint64_t skipped_id_ = 0;  // the client from which NOLOOP has hidden the last change; 0: none
   uint64_t resets_ = 0;      // keyspace resets as of the last Step

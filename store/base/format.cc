@@ -8,7 +8,9 @@
 namespace cloakroom {
 
 void AppendFormatted(std::string& out, fmt::string_view format, fmt::format_args args) {
-  out += fmt::vformat(format, args);
+  fmt::memory_buffer text;
+  fmt::vformat_to(fmt::appender(text), format, args);
+  out.append(text.data(), text.size());
 }
 
 std::string UtcText(TimeMs wall_ms) {

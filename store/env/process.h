@@ -14,7 +14,8 @@ class Process {
   [[nodiscard]] virtual int id() const = 0;
   /// The resident set size. Costs a system call.
   [[nodiscard]] virtual size_t ResidentBytes() const = 0;
-  /// Bytes currently allocated through the allocator. Takes about 10 us.
+  /// Bytes allocated through the allocator. Small changes, and those by other threads, may show
+  /// only after the next ReturnMemory.
   [[nodiscard]] virtual size_t AllocatedBytes() const = 0;
   struct Allocator {
     size_t allocated = 0;  // in use by the process
@@ -25,7 +26,8 @@ class Process {
   [[nodiscard]] virtual std::string AllocatorName() const = 0;
   /// The allocator's own statistics report, or an empty string if it has none.
   [[nodiscard]] virtual std::string AllocatorReport() const = 0;
-  /// The machine's memory, and the memory limit of the process's control group. 0: none.
+  /// The machine's memory, and the memory limit of the process's control group, as of the last
+  /// ReadHeapLimit. 0: none.
   [[nodiscard]] virtual size_t SystemMemoryBytes() const = 0;
   [[nodiscard]] virtual size_t CgroupMemoryBytes() const = 0;
   /// Rereads the cgroup limit, RLIMIT_AS and RLIMIT_DATA. Returns the largest heap size that fits

@@ -1,5 +1,6 @@
 #include "store/uv/uv_process.h"
 
+#include <fcntl.h>
 #include <jemalloc/jemalloc.h>
 #include <malloc.h>
 #include <sys/resource.h>
@@ -9,7 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <fstream>
+#include <cstdlib>
 #include <string_view>
 #include <utility>
 
@@ -25,6 +26,8 @@ namespace {
 
 // A busy server's allocator always holds about this much in dirty pages.
 constexpr size_t kDirtyBytesIgnored = size_t{1} << 20;
+// The allocator's statistics are renewed once the event loop's own memory has changed by this much.
+constexpr size_t kDriftBytesMax = size_t{64} << 10;
 // The resident memory and address space that code and stacks occupy.
 constexpr size_t kResidentOverhead = size_t{8} << 20;
 constexpr size_t kMappedOverhead = size_t{80} << 20;
@@ -41,19 +44,41 @@ size_t JemallocFigure(const char* name) {
   return mallctl != nullptr && mallctl(name, &value, &size, nullptr, 0) == 0 ? value : 0;
 }
 
-void RefreshFigures() {
-  uint64_t epoch = 1;
-  size_t size = sizeof epoch;
-  mallctl("epoch", &epoch, &size, &epoch, size);
+/// What this thread has allocated, less what it has freed, modulo 2^64. It is always up to date.
+size_t HeldByThread() {
+  return JemallocFigure("thread.allocated") - JemallocFigure("thread.deallocated");
 }
 
 }  // namespace
 
+UvProcess::UvProcess()
+    : statm_(open("/proc/self/statm", O_RDONLY | O_CLOEXEC)),
+      system_bytes_(uv_get_total_memory()),
+      cgroup_bytes_(CgroupMemoryLimit("")) {}
+
+UvProcess::~UvProcess() {
+  if (statm_ >= 0) close(statm_);
+}
+
 int UvProcess::id() const { return static_cast<int>(getpid()); }
 
-size_t UvProcess::ResidentBytes() const {
-  size_t bytes = 0;
-  return uv_resident_set_memory(&bytes) == 0 ? bytes : 0;
+UvProcess::Mapped UvProcess::ReadMapped() const {
+  std::array<char, 160> text{};
+  if (pread(statm_, text.data(), text.size() - 1, 0) <= 0) return {};
+  std::array<size_t, 6> bytes{};
+  char* at = text.data();
+  for (size_t& each : bytes) each = std::strtoull(at, &at, 10) * static_cast<size_t>(getpagesize());
+  return {bytes[0], bytes[1], bytes[5]};
+}
+
+size_t UvProcess::ResidentBytes() const { return ReadMapped().resident_bytes; }
+
+/// jemalloc's statistics are a snapshot, which takes tens of microseconds to renew.
+void UvProcess::RefreshFigures() const {
+  uint64_t epoch = 1;
+  size_t size = sizeof epoch;
+  mallctl("epoch", &epoch, &size, &epoch, size);
+  held_at_refresh_ = HeldByThread();
 }
 
 size_t UvProcess::AllocatedBytes() const { return AllocatorFigures().allocated; }
@@ -67,8 +92,10 @@ Process::Allocator UvProcess::AllocatorFigures() const {
     const size_t held = info.arena + info.hblkhd;
     return {info.uordblks + info.hblkhd + used, held + used, held + used + free};
   }
-  RefreshFigures();
-  is_refreshed_ = true;
+  if (HeldByThread() - held_at_refresh_ + kDriftBytesMax > 2 * kDriftBytesMax) {
+    RefreshFigures();
+    is_refreshed_ = true;
+  }
   return {JemallocFigure("stats.allocated") + used, JemallocFigure("stats.active") + used,
           JemallocFigure("stats.resident") + used + free};
 }
@@ -82,12 +109,10 @@ std::string UvProcess::AllocatorReport() const {
   return report;
 }
 
-size_t UvProcess::SystemMemoryBytes() const { return uv_get_total_memory(); }
-size_t UvProcess::CgroupMemoryBytes() const { return CgroupMemoryLimit(""); }
-
 size_t UvProcess::ReadHeapLimit(bool within_machine) {
-  resident_limit_ = CgroupMemoryBytes();
-  const size_t machine = within_machine ? SystemMemoryBytes() : 0;
+  resident_limit_ = cgroup_bytes_ = CgroupMemoryLimit("");
+  system_bytes_ = uv_get_total_memory();
+  const size_t machine = within_machine ? system_bytes_ : 0;
   if (machine != 0 && (resident_limit_ == 0 || machine < resident_limit_))
     resident_limit_ = machine;
   address_limit_ = SoftRlimit(RLIMIT_AS);
@@ -110,21 +135,19 @@ std::optional<size_t> UvProcess::FreeBytes() const {
     if (limit != 0) least = std::min(least.value_or(free), free);
   };
   if (resident_limit_ == 0 && address_limit_ == 0 && data_limit_ == 0) return least;
+  if (mallctl != nullptr) RefreshFigures();  // freed memory may still be resident
+  is_refreshed_ = true;
   const size_t heap = AllocatorFigures().resident;
   heed(resident_limit_, heap);
   if (address_limit_ == 0 && data_limit_ == 0) return least;
-  // In /proc/self/statm, the first field counts all pages and the sixth counts writable pages.
-  std::array<size_t, 6> pages{};
-  std::ifstream statm("/proc/self/statm");
-  for (size_t& each : pages) statm >> each;
-  const auto mapped = [&](size_t count) {
-    if (!statm) return heap + kMappedOverhead;
-    const size_t bytes = count * static_cast<size_t>(getpagesize());
+  const Mapped read = ReadMapped();
+  const auto mapped = [&](size_t bytes) {
+    if (bytes == 0) return heap + kMappedOverhead;
     // Subtract retained memory, which jemalloc will reuse.
     return bytes - std::min(bytes, JemallocFigure("stats.retained"));
   };
-  heed(address_limit_, mapped(pages.front()));
-  heed(data_limit_, mapped(pages.back()));
+  heed(address_limit_, mapped(read.all_bytes));
+  heed(data_limit_, mapped(read.writable_bytes));
   return least;
 }
 
@@ -155,6 +178,7 @@ void UvProcess::PurgeMemory() {
   }
   mallctl("thread.tcache.flush", nullptr, nullptr, nullptr, 0);
   mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
+  RefreshFigures();
 }
 
 size_t UvProcess::RaiseFileLimit(size_t wanted) {

@@ -52,9 +52,7 @@ void WriteKeySpec(const KeySpec& spec, Reply& reply) {
   static_cast<void>(reply.Integer(spec.counted ? spec.step : by_keyword ? 2 : 0));
 }
 
-}  // namespace
-
-void WriteCommandInfo(const Command& command, Reply& reply) {
+void DescribeCommand(const Command& command, Reply& reply) {
   const CommandSpec& spec = *command.spec;
   static_cast<void>(reply.Array(10));
   static_cast<void>(reply.Bulk(command.full_name));
@@ -76,7 +74,19 @@ void WriteCommandInfo(const Command& command, Reply& reply) {
   static_cast<void>(reply.Set(keys.size()));
   for (const KeySpec& key : keys) WriteKeySpec(key, reply);
   static_cast<void>(reply.Set(command.subcommands.size()));
-  for (const auto& sub : command.subcommands) WriteCommandInfo(*sub, reply);
+  for (const auto& sub : command.subcommands) DescribeCommand(*sub, reply);
+}
+
+}  // namespace
+
+// Cluster clients ask for all commands on each connection.
+void WriteCommandInfo(const Command& command, Reply& reply) {
+  std::string& info = command.info[reply.protocol() == 2 ? 0 : 1];
+  if (info.empty()) {
+    Reply described(info, reply.protocol());
+    DescribeCommand(command, described);
+  }
+  reply.Put(info);
 }
 
 }  // namespace cloakroom

@@ -8,7 +8,7 @@
 
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/server/server.h"
-#include "store/base/format.h"
+#include "store/base/put.h"
 
 namespace cloakroom {
 namespace {
@@ -40,9 +40,32 @@ constexpr Section kSections[] = {
 
 }  // namespace
 
+void InfoText::Section(std::string_view title) {
+  text_.Append(text_.size() == 0 ? "# " : "\r\n# ");
+  text_.Append(title);
+  text_.Append("\r\n");
+}
+
+void InfoText::Text(std::string_view name, std::string_view value) {
+  char* end = PutBytes(text_.Tail(name.size() + value.size() + 3), name);
+  *end++ = ':';
+  text_.Wrote(PutBytes(PutBytes(end, value), "\r\n"));
+}
+
+void InfoText::Integer(std::string_view name, int64_t value) {
+  const fmt::format_int digits(value);
+  Text(name, {digits.data(), digits.size()});
+}
+
+void InfoText::Integer(std::string_view name, uint64_t value) {
+  const fmt::format_int digits(value);
+  Text(name, {digits.data(), digits.size()});
+}
+
 void InfoText::Bytes(std::string_view name, uint64_t bytes) {
   Field(name, bytes);
-  AppendFormat(text_, "{}_human:{}\r\n", name, HumanBytes(bytes));
+  text_.Append(name);
+  Text("_human", HumanBytes(bytes));
 }
 
 std::string HumanBytes(uint64_t bytes) {

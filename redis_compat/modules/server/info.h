@@ -5,9 +5,11 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 
 #include "redis_compat/command/context.h"
+#include "store/base/byte_buffer.h"
 #include "store/base/format.h"
 
 namespace cloakroom {
@@ -16,28 +18,35 @@ namespace cloakroom {
 class InfoText {
  public:
   /// Begins a section: "# Clients", after an empty line if it is not the first.
-  void Section(std::string_view title) {
-    if (!text_.empty()) text_ += "\r\n";
-    text_.append("# ").append(title).append("\r\n");
-  }
+  void Section(std::string_view title);
   template <typename Value>
   void Field(std::string_view name, const Value& value) {
-    AppendFormat(text_, "{}:{}\r\n", name, value);
+    // INFO has hundreds of fields, and interpreting a format would take most of its time.
+    if constexpr (std::is_convertible_v<Value, std::string_view>)
+      Text(name, value);
+    else if constexpr (std::is_integral_v<Value> && sizeof(Value) > 1 && std::is_signed_v<Value>)
+      Integer(name, int64_t{value});
+    else if constexpr (std::is_integral_v<Value> && sizeof(Value) > 1)
+      Integer(name, uint64_t{value});
+    else
+      Text(name, fmt::format("{}", value));
   }
   /// Writes a number with two decimals.
-  void Decimal(std::string_view name, double value) {
-    AppendFormat(text_, "{}:{:.2f}\r\n", name, value);
-  }
+  void Decimal(std::string_view name, double value) { Text(name, fmt::format("{:.2f}", value)); }
   void Microseconds(std::string_view name, double seconds) {
-    AppendFormat(text_, "{}:{:.6f}\r\n", name, seconds);
+    Text(name, fmt::format("{:.6f}", seconds));
   }
   /// Writes two lines: the bytes, and name_human in K, M or G.
   void Bytes(std::string_view name, uint64_t bytes);
 
-  [[nodiscard]] const std::string& text() const { return text_; }
+  [[nodiscard]] std::string_view text() const { return text_.view(); }
 
  private:
-  std::string text_;
+  void Text(std::string_view name, std::string_view value);
+  void Integer(std::string_view name, int64_t value);
+  void Integer(std::string_view name, uint64_t value);
+
+  ByteBuffer text_;
 };
 
 /// A size such as "1.02M", for the *_human fields.

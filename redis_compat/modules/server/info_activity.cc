@@ -42,22 +42,13 @@ void NoDefragmentation(InfoText& info) {
     info.Field(name, 0);
 }
 
-/// The total time spent in commands. EXEC and scripts count only through the commands they call.
-uint64_t CommandsUs(const auto& commands) {
-  uint64_t sum_us = 0;
-  for (const auto& command : commands)
-    if ((command->spec->flags & (kRunsQueue | kRunsScripts)) == 0)
-      sum_us += command->stats.usec + CommandsUs(command->subcommands);
-  return sum_us;
-}
-
 /// Writes event-loop statistics, which show how long clients may have waited.
 void InfoLoop(Executor& executor, const ServerMetrics& metrics, InfoText& info) {
   const CommandMeter::Counters& counters = executor.meter().counters();
   const LoopMetrics& loop = metrics.loop;
   info.Field("eventloop_cycles", loop.iterations);
   info.Field("eventloop_duration_sum", loop.iteration_sum_us);
-  info.Field("eventloop_duration_cmd_sum", CommandsUs(executor.registry().commands()));
+  info.Field("eventloop_duration_cmd_sum", counters.commands_us);
   info.Field("instantaneous_eventloop_cycles_per_sec", metrics.iterations_per_sec);
   info.Field("instantaneous_eventloop_duration_usec",
              metrics.iteration_us_per_sec / std::max<uint64_t>(metrics.iterations_per_sec, 1));

@@ -2,13 +2,13 @@
 
 #include <sys/resource.h>
 
-#include <algorithm>
-
 #include "redis_compat/acl/permission.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/command/versions.h"
 #include "redis_compat/dispatch/executor.h"
+#include "redis_compat/dispatch/services.h"
 #include "redis_compat/modules/server/info.h"
+#include "redis_compat/tracking/tracking.h"
 #include "store/base/format.h"
 #include "store/base/main_thread_usage.h"
 
@@ -63,29 +63,17 @@ void InfoServer(CommandContext& ctx, const InfoFields& fields, InfoText& info) {
 }
 
 void InfoClients(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
-  size_t input_max = 0;
-  size_t output_max = 0;
-  size_t tracking = 0;
-  size_t subscribed = 0;
-  size_t watching = 0;
-  ctx.server.clients.ForEach([&](ClientState& client) {
-    if (client.tracking != nullptr && !client.origin.is_forwarded) ++tracking;
-    if (client.subscribed() && !client.origin.is_forwarded) ++subscribed;
-    if (!client.multi.watched.empty()) ++watching;
-    input_max = std::max(input_max, client.usage.query_buffer_bytes);
-    output_max = std::max(output_max, client.usage.output_buffer_max_bytes);
-  });
   const ServerMetrics& metrics = ctx.server.process.metrics();
   info.Section("Clients");
   info.Field("connected_clients", metrics.connected_clients);
   info.Field("cluster_connections", 0);
   info.Field("maxclients", metrics.max_clients);
-  info.Field("client_recent_max_input_buffer", input_max);
-  info.Field("client_recent_max_output_buffer", output_max);
+  info.Field("client_recent_max_input_buffer", metrics.input_buffer_max);
+  info.Field("client_recent_max_output_buffer", metrics.output_buffer_max);
   info.Field("blocked_clients", metrics.blocked_clients);
-  info.Field("tracking_clients", tracking);
-  info.Field("pubsub_clients", subscribed);
-  info.Field("watching_clients", watching);
+  info.Field("tracking_clients", ctx.services.tracking().direct_clients());
+  info.Field("pubsub_clients", ctx.services.pubsub().direct_clients());
+  info.Field("watching_clients", ctx.executor.watches().clients());
   info.Field("clients_in_timeout_table", 0);
   info.Field("total_watched_keys", ctx.executor.watches().CountKeys());
   info.Field("total_blocking_keys", metrics.blocking_keys);
