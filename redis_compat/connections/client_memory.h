@@ -44,7 +44,7 @@ class ClientMemory {
   /// client causes neither evictions nor refused writes.
   [[nodiscard]] size_t counted_bytes() const { return settings_.clients_memory_auto ? 0 : bytes_; }
   [[nodiscard]] size_t uncounted_bytes() const {
-    return settings_.clients_memory_auto ? budget_.used() : 0;
+    return settings_.clients_memory_auto ? budget_.used() - budget_.RepeatedBytes() : 0;
   }
   [[nodiscard]] BufferBudget& budget() const { return budget_; }
 

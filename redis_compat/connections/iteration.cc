@@ -24,6 +24,8 @@ constexpr uint64_t kArgBytesMax = UINT32_MAX;
 constexpr size_t kLargeRequest = size_t{64} << 10;
 // An argument buffer above this capacity is freed before the next group of requests.
 constexpr size_t kArgsKept = size_t{64} << 10;
+// About the time of one send to a client.
+constexpr int64_t kSendUs = 8;
 // The work budget for expiring entries before an iteration executes commands.
 constexpr size_t kDueBudget = 256;
 
@@ -173,8 +175,12 @@ void Iteration::RunBusy() {
 
 /// The time from the start of the iteration to the end of the latest command.
 int64_t Iteration::UsedUs() const {
-  return dispatcher_.executor().last_reading_us() - meter_.since_us();
+  return dispatcher_.executor().last_reading_us() - meter_.since_us() - FreeUs();
 }
+
+/// How much longer than its limits this iteration may execute. Its end costs a send for each
+/// subscriber that has got a message, which a burst of messages would otherwise pay for each.
+int64_t Iteration::FreeUs() const { return static_cast<int64_t>(replies_.receivers()) * kSendUs; }
 
 void Iteration::DateInput() {
   for (Connection* const connection : touched_) connection->DateInput(dispatcher_.shard().steady());
@@ -306,7 +312,7 @@ Args Iteration::ArgsOf(const Item& item) const {
 void Iteration::ExecuteGroup() {
   for (Item& item : items_) {
     if (item.connection->queue != Queue::kRunning) continue;
-    const bool exhausted = item.connection->used_us >= item.connection->share_us;
+    const bool exhausted = item.connection->used_us - FreeUs() >= item.connection->share_us;
     if (late_ || stopped_ || exhausted) {
       item.connection->ParseAgain();
       queues_.MoveTo(*item.connection, exhausted ? Queue::kExhausted : Queue::kBacklog);
@@ -499,6 +505,10 @@ void Iteration::Finish(Connection& connection, const Dispatcher::Outcome& outcom
       if (part.from != start) connection.notices.OnPartialHold();
   }
 
+  if (Executor::StoredReply& reply = dispatcher_.executor().stored_reply(); reply.value.owner)
+      [[unlikely]]
+    replies_.InsertValue(connection, reply.at, std::exchange(reply.value, {}));
+
   if (connection.queue != Queue::kRunning) return;  // the command has closed its own connection
   if (connection.client.reply.is_cut) [[unlikely]]
     return replies_.CloseForReply(connection, out.size() - start);
@@ -513,7 +523,9 @@ void Iteration::Finish(Connection& connection, const Dispatcher::Outcome& outcom
     replies_.CloseAfterReply(connection);
     return;
   }
-  if (out.size() <= ReplyWriter::kOutputUnchecked || replies_.CheckOutputLimit(connection)) return;
+  if (out.size() + connection.output.queued_bytes() <= ReplyWriter::kOutputUnchecked ||
+      replies_.CheckOutputLimit(connection))
+    return;
   client_memory_.Count(connection);
   // Stall a client with a lot of pending output. The next flush decides whether it can continue.
   if (out.size() >= ReplyWriter::kOutputEnough || connection.output.queued_bytes() > 0 ||
@@ -547,7 +559,7 @@ void Iteration::AfterGroup() {
     if (!visits_[i].more) {
       queues_.MoveTo(connection, Queue::kIdle);
       if (connection.peer_ended) replies_.CloseAfterReply(connection);
-    } else if (IsNearlyUsed(connection.used_us, connection.share_us)) {
+    } else if (IsNearlyUsed(connection.used_us - FreeUs(), connection.share_us)) {
       queues_.MoveTo(connection, Queue::kExhausted);
     } else if (visits_[i].fresh && connection.taken < kQuantum) {
       queues_.MoveTo(connection, Queue::kFresh, true);

@@ -122,6 +122,7 @@ class Iteration final : public ConnectionEvents {
   };
 
   [[nodiscard]] int64_t UsedUs() const;
+  [[nodiscard]] int64_t FreeUs() const;
   void DateInput();
   void EndDue();
   [[nodiscard]] Connection* Pick();

@@ -30,12 +30,16 @@ void ReplyWriter::Push(Connection& connection, std::string_view message) {
   if (const ReplicaAcks& acks = shard_.replica_acks(); acks.readers_lag())
     connection.output.HoldFrom(connection.output.size(), AckLevel::kReaders, acks.session_change());
   if (!AppendMessage(connection, message)) return;
+  if (!connection.flushing) ++receivers_;
   NeedsFlush(connection);
   if (!in_iteration_) {
     pushed_late_ = true;
     scheduler_.RequestIteration();
   }
-  if (connection.PendingBytes() > kOutputUnchecked)
+  // This bound spares a cache miss in the stream of each subscriber.
+  const size_t pending_max =
+      connection.counted_output + connection.output.size() + connection.output.queued_bytes();
+  if (pending_max > kOutputUnchecked && connection.PendingBytes() > kOutputUnchecked)
     CheckOutputLimit(connection, !connection.client.options.takes_dump);
 }
 
@@ -57,9 +61,26 @@ bool ReplyWriter::AppendMessage(Connection& connection, std::string_view message
   if (!AdmitGrowth(connection, message.size(), allocated + OutputBuffer::kSharedPieceBytes))
     return false;
   if (allocated > 0) last = copy = budget.Share(message, allocated);
-  connection.output.AppendShared(std::move(copy));
+  connection.output.AppendShared({.owner = copy, .bytes = *copy});
   client_memory_.Count(connection);
   return true;
+}
+
+// The client is charged for the whole value, which it keeps in memory if the key changes.
+void ReplyWriter::InsertValue(Connection& connection, size_t at, SharedBytes value) {
+  constexpr std::string_view kEnd = "\r\n";
+  std::string& out = connection.output.Writer(pool_);
+  DCHECK(std::string_view(out).substr(at).starts_with(kEnd));
+  if (connection.output.awaits_replicas()) {
+    out.insert(at, value.bytes);
+    return;
+  }
+  const std::string later = out.substr(at + kEnd.size());
+  out.resize(at);
+  const size_t charged_bytes = value.owner->block_bytes + OutputBuffer::kSharedPieceBytes;
+  connection.output.AppendShared(
+      {client_memory_.budget().Borrow(std::move(value.owner)), value.bytes, kEnd, charged_bytes});
+  connection.output.Writer(pool_) += later;
 }
 
 void ReplyWriter::CloseAfterReply(Connection& connection) {
@@ -247,6 +268,7 @@ void ReplyWriter::FlushIdle() {
     }
   }
   flushing_.resize(kept);
+  receivers_ = 0;
 }
 
 void ReplyWriter::EndIteration() {

@@ -52,6 +52,10 @@ class ReplyWriter {
   void Push(Connection& connection, std::string_view message);
   /// Whether a message was pushed after the last flush, so that another iteration is needed.
   [[nodiscard]] bool pushed_late() const { return pushed_late_; }
+  /// How many clients this iteration must flush only because it has pushed messages to them.
+  [[nodiscard]] size_t receivers() const { return receivers_; }
+  /// Completes the last reply with its value, which belongs at the offset `at`. See StoredReply.
+  void InsertValue(Connection& connection, size_t at, SharedBytes value);
   /// Closes a connection when its output has been sent.
   void CloseAfterReply(Connection& connection);
   /// Sends an error that answers no command, and closes the connection.
@@ -108,6 +112,7 @@ class ReplyWriter {
   void BeginIteration() {
     in_iteration_ = true;
     pushed_late_ = false;
+    receivers_ = 0;
   }
   /// Flushes connections without a backlog. Called before the backlogs are executed.
   void FlushIdle();
@@ -150,6 +155,7 @@ class ReplyWriter {
   bool answers_ = true;               // the last result of may_answer_
   bool in_iteration_ = false;
   bool pushed_late_ = false;
+  size_t receivers_ = 0;
   size_t unsent_bytes_ = 0;  // the sum of Connection::counted_output
   StringPool pool_;
   std::weak_ptr<const std::string> shared_[2];  // the last shared message, in RESP2 and RESP3

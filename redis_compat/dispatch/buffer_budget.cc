@@ -64,6 +64,21 @@ std::shared_ptr<const std::string> BufferBudget::Share(std::string_view text, si
           }};
 }
 
+std::shared_ptr<const void> BufferBudget::Borrow(std::shared_ptr<const SharedValue> value) {
+  const SharedValue* const borrowed = value.get();
+  ++borrowers_[borrowed];
+  return {borrowed, [this, kept = std::move(value)](const SharedValue* returned) {
+            if (--borrowers_[returned] == 0) borrowers_.erase(returned);
+          }};
+}
+
+size_t BufferBudget::RepeatedBytes() const {
+  size_t bytes = 0;
+  for (const auto& [value, count] : borrowers_)
+    bytes += value->block_bytes * (value->entries == 0 ? count - 1 : count);
+  return std::min(bytes, used_);
+}
+
 size_t BufferBudget::ScratchCapacity() {
   // Estimates of temporary memory are worst cases, so allow several times the buffer limit.
   constexpr size_t kFactor = 8;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -12,6 +13,7 @@
 #include "store/base/result.h"
 #include "store/env/process.h"
 #include "store/table/memory_budget.h"
+#include "store/table/shared_value.h"
 
 namespace cloakroom {
 
@@ -48,6 +50,11 @@ class BufferBudget {
   void Charge(ClientState& client, size_t bytes);
   /// Copies `text` for several clients, and charges `bytes` until the last reference is dropped.
   [[nodiscard]] std::shared_ptr<const std::string> Share(std::string_view text, size_t bytes);
+  /// Notes that a client is charged for a stored value, until it drops the result.
+  [[nodiscard]] std::shared_ptr<const void> Borrow(std::shared_ptr<const SharedValue> value);
+  /// The part of used() that takes no memory, because the keyspace or another client holds the same
+  /// value. O(borrowed values).
+  [[nodiscard]] size_t RepeatedBytes() const;
   /// The sum of ClientState::Usage::buffer_bytes and of the shared copies.
   [[nodiscard]] size_t used() const { return used_; }
 
@@ -108,6 +115,7 @@ class BufferBudget {
   Process* process_ = nullptr;  // nullptr if no limits are configured
   size_t margin_ = 0;           // 0 if there is no soft limit
   size_t used_ = 0;
+  std::map<const SharedValue*, size_t> borrowers_;  // how many replies hold each value
   const ClientState* largest_ = nullptr;  // roughly the client with the largest buffers, if any
   size_t released_ = 0;  // bytes freed by large buffers since the last allocator check
   size_t measured_free_ = kUnlimited;

@@ -63,6 +63,20 @@ bool UsesData(const Command* command) {
          (NeedsPrimary(*command->spec) || (command->spec->flags & kRunsQueue) != 0);
 }
 
+/// Writes the frame of a reply that is a stored value, unless an error or another run of the
+/// handler has replaced that reply.
+void FrameValue(Executor::StoredReply& reply, const ClientState& client, size_t start,
+                std::string& out) {
+  if (out.size() != start || client.wait.suspended() ||
+      client.options.reply_mode != ReplyMode::kOn) {
+    reply = {};
+    return;
+  }
+  out.append("$").append(std::to_string(reply.value.bytes.size())).append("\r\n");
+  reply.at = out.size();
+  out += "\r\n";
+}
+
 }  // namespace
 
 Dispatcher::Dispatcher(const Registry& registry, Shard& shard, ServerControl& server, Clock& clock,
@@ -249,6 +263,8 @@ void Dispatcher::Queue(ClientState& client, Args args, const Command& command, s
 ///   start   the offset of the command's reply in `out`
 Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* command,
                                           uint64_t newest, size_t start, std::string& out) {
+  if (executor_.stored_reply().value.owner != nullptr) [[unlikely]]
+    FrameValue(executor_.stored_reply(), client, start, out);
   // A suspended command runs again, so CLIENT REPLY SKIP still applies to it.
   if (client.wait.suspended()) [[unlikely]]
     return {.postponed = true};

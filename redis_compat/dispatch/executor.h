@@ -15,6 +15,7 @@
 #include "redis_compat/dispatch/proof_limiter.h"
 #include "redis_compat/dispatch/services.h"
 #include "redis_compat/dispatch/transactions.h"
+#include "store/table/shared_value.h"
 
 namespace cloakroom {
 
@@ -95,6 +96,13 @@ class Executor {
   [[nodiscard]] std::string_view login_key() const { return login_key_; }
   /// How many records have been logged that only extend a session because it was read.
   [[nodiscard]] uint64_t read_slides() const { return read_slides_; }
+  /// A handler may set `value` instead of writing a reply, which is then this bulk string. The
+  /// dispatcher writes its frame, and the connection sends it from where it is stored.
+  struct StoredReply {
+    SharedBytes value;
+    size_t at = 0;  // the offset of its place in the output
+  };
+  [[nodiscard]] StoredReply& stored_reply() { return stored_reply_; }
   /// What the reply of the current or last command waits for.
   [[nodiscard]] AckDemand& acks() { return acks_; }
   [[nodiscard]] const Registry& registry() const { return registry_; }
@@ -144,6 +152,7 @@ class Executor {
   int64_t last_reading_us_ = 0;
   bool chained_ = false;
   DoubleStyle double_style_ = DoubleStyle::kShort;  // of replies
+  StoredReply stored_reply_;
   AckDemand acks_;
   FirstUses first_uses_;
   uint64_t read_slides_ = 0;

@@ -42,6 +42,8 @@ void Sweeper::SweepSlice(bool served) {
   int64_t now_us = began_us;
   for (size_t steps = 0; steps < kStepsMax; ++steps) {
     const bool has_freed = shard_.Sweep(kStepUnits);
+    // The elements of a deleted value take far less time than a step's fixed cost.
+    if (!has_freed) shard_.keys().DrainDetached(kStepDetached);
     const bool has_emptied = SweepTimedOut();
     more_ = !has_freed || !has_emptied;
     now_us = clock_.MonotonicUs();

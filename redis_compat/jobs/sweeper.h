@@ -34,8 +34,9 @@ class Sweeper {
 
  private:
   static constexpr TimeMs kSoonMs = 20;
-  static constexpr int64_t kShare = 4;      // a slice gets 1/kShare of an iteration's time
-  static constexpr size_t kStepUnits = 8;   // units of work between clock readings
+  static constexpr int64_t kShare = 4;     // a slice gets 1/kShare of an iteration's time
+  static constexpr size_t kStepUnits = 8;  // units of work between clock readings
+  static constexpr size_t kStepDetached = 256;
   static constexpr size_t kStepsMax = 256;  // per slice, however fast the steps are
 
   void SweepSlice(bool served);

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "store/base/hash.h"
-#include "store/base/prefetch.h"
 #include "store/table/table_capture.h"
 
 namespace cloakroom {
@@ -58,24 +57,10 @@ Position ElementTable::Locate(const void* context, std::string_view name) {
 
 const Entry* ElementTable::Find(std::string_view name) const { return table_.Find(Ref(name)); }
 
-// A scan does not read the entries, so each is prefetched and then waits in a ring for its visit.
 void ElementTable::ForEach(TimeMs now, VisitElement visit) const {
-  constexpr size_t kAhead = 32;
-  std::array<const Entry*, kAhead> ring{};
-  size_t found = 0;
-  const auto pass = [&](const Entry* next) {
-    const Entry* const entry = std::exchange(ring[found++ % kAhead], next);
-    if (entry != nullptr && entry->LiveAt(now)) visit(ElementOf(*entry));
-  };
-  uint64_t cursor = 0;
-  do {
-    cursor = table_.Scan(cursor, [&pass](Entry& entry) {
-      Prefetch(&entry);
-      Prefetch(reinterpret_cast<const char*>(&entry) + 48);
-      pass(&entry);
-    });
-  } while (cursor != 0);
-  for (size_t i = 0; i < kAhead; ++i) pass(nullptr);
+  table_.ForEach([&](const Entry& entry) {
+    if (entry.LiveAt(now)) visit(ElementOf(entry));
+  });
 }
 
 void ElementTable::Put(const Element& element) { Put(Ref(element.name), element); }
@@ -203,7 +188,7 @@ bool ElementTable::Drain(size_t budget) {
     deadlines_->erase(std::prev(deadlines_->end(), count), deadlines_->end());
     if (deadlines_->empty()) deadlines_.reset();
   }
-  return table_.Drain(budget, [](Entry*) {});
+  return table_.Discard(budget);
 }
 
 std::unique_ptr<Collection::Capture> ElementTable::BeginCapture(TimeMs time, TakeElement take) {

@@ -46,8 +46,14 @@ Table::Memory ItemCollection::memory() const {
 }
 
 bool ItemCollection::Drain(size_t budget) {
-  const size_t count = std::min(budget, tree_.size());
-  tree_.Erase(tree_.size() - count, count);
+  const size_t size = tree_.size();
+  size_t kept = size - std::min(budget, size);
+  if (kept > 0 && kept < size) {
+    // Whole leaves need not be read.
+    const ItemRun leaf = tree_.LeafAt(kept - 1);
+    if (leaf.first + leaf.count < size) kept = leaf.first + leaf.count;
+  }
+  tree_.Erase(kept, size - kept);
   return tree_.size() == 0;
 }
 

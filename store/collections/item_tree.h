@@ -70,6 +70,9 @@ class ItemTree {
   ItemTree(const ItemTree&) = delete;
   ItemTree& operator=(const ItemTree&) = delete;
 
+  /// For a tree that is being discarded: Erase then frees its leaves without reading them.
+  void StopObserving() { observer_ = nullptr; }
+
   [[nodiscard]] size_t size() const { return size_; }
   /// The leaf that has the item at `index`, which must exist.
   [[nodiscard]] ItemRun LeafAt(size_t index) const;
@@ -144,7 +147,7 @@ class ItemTree {
   void UpdateKey(Inner& parent, size_t child) const;
 
   const Order* const order_;
-  Observer* const observer_;
+  Observer* observer_;
   size_t size_ = 0;
   size_t node_bytes_ = 0;
   size_t unshared_bytes_ = 0;

@@ -61,6 +61,15 @@ void MemberIndex::Remove(const Slot& slot) {
   if (--size_ < kBucketSlotsMin * (bucket_count_ - 1)) Shrink();
 }
 
+void MemberIndex::Drain(size_t slots) {
+  const size_t left = size_ - std::min(size_, slots);
+  for (; size_ > left; --bucket_count_) {
+    size_ -= buckets_.back().size();
+    capacity_ -= buckets_.back().capacity();
+    buckets_.pop_back();
+  }
+}
+
 void MemberIndex::Grow() {
   const size_t bit = std::bit_floor(bucket_count_);
   Bucket& lower = buckets_[bucket_count_++ - bit];

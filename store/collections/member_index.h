@@ -45,6 +45,8 @@ class MemberIndex {
   void Add(const Slot& slot);
   /// Precondition: the index has `slot`.
   void Remove(const Slot& slot);
+  /// Frees the buckets of about `slots` in a discarded index, which can only be drained afterwards.
+  void Drain(size_t slots);
 
   [[nodiscard]] size_t memory_bytes() const {
     return bucket_count_ * sizeof(Bucket) + capacity_ * sizeof(Slot);

@@ -153,6 +153,12 @@ bool LargeSortedSet::Load(ElementRun elements) {
   return size() == before + elements.size();
 }
 
+bool LargeSortedSet::Drain(size_t budget) {
+  tree().StopObserving();
+  index_.Drain(budget);
+  return ItemCollection::Drain(budget);
+}
+
 void LargeSortedSet::VisitItem(std::string_view item, ByteBuffer& /*scratch*/,
                                VisitElement visit) const {
   visit(Scored::Of(item).AsElement());

@@ -42,6 +42,7 @@ class LargeSortedSet final : private ItemTree::Order,
   [[nodiscard]] Table::Memory memory() const override;
   [[nodiscard]] std::unique_ptr<Collection> Copy() const override;
   [[nodiscard]] bool Load(ElementRun elements) override;
+  bool Drain(size_t budget) override;
 
  private:
   [[nodiscard]] uint32_t HashOf(std::string_view member) const;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -53,6 +54,17 @@ class Stream {
   /// during a Write or after the peer has disconnected. The next write must start with the
   /// unwritten remainder, because TLS may have encrypted part of it already.
   [[nodiscard]] virtual size_t TryWrite(std::string_view bytes) = 0;
+  /// Like TryWrite, for the concatenation of `parts`.
+  using Parts = std::array<std::string_view, 3>;
+  [[nodiscard]] virtual size_t TryWriteParts(const Parts& parts) {
+    size_t sum = 0;
+    for (const std::string_view part : parts) {
+      const size_t taken = part.empty() ? 0 : TryWrite(part);
+      sum += taken;
+      if (taken < part.size()) break;
+    }
+    return sum;
+  }
   /// Writes bytes[from..] asynchronously, then reports Written or Broken. One Write at a time.
   virtual void Write(std::string bytes, size_t from) = 0;
   /// The unsent bytes of the pending Write. Nonzero until Written is called.

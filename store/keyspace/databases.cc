@@ -12,8 +12,8 @@
 namespace cloakroom {
 namespace {
 
-// When a string of at least this size is overwritten with one of a different size, a new block is
-// allocated. Resizing the old block might copy its contents needlessly.
+// A larger value is overwritten in place only by a string of its size, and if nobody reads it.
+// Resizing the old block might copy its contents needlessly.
 constexpr size_t kCopyBytesMax = 4096;
 constexpr size_t kCompactBytesAUnit = 256;  // bytes of a compact hash swept per unit of budget
 
@@ -29,6 +29,7 @@ Databases::Databases(uint32_t count, uint64_t hash_seed, CompressedValues& compr
       databases_(kRowDatabases + count),
       table_options_{.count_slots = true,
                      .compacts = true,
+                     .shares_strings = true,
                      .locate = LocateWithSeed,
                      .context = &hash_seed_,
                      .compressed = &compressed} {}
@@ -81,12 +82,14 @@ void Databases::PutString(const Op& op, const KeyRef& key, Encoding encoding) {
     if (!KeyLives(*entry, time_)) ReportExpired(database, *entry, time_);
     if (entry->type() != ValueType::kString) database.Release(key, *entry, detached_);
     table.WillReplace(key, *entry);
-    if (entry->value_size() > kCopyBytesMax && entry->value_size() != size) {
+    if (entry->value_size() > kCopyBytesMax &&
+        (entry->value_size() != size || entry->type() != ValueType::kString ||
+         entry->has_readers())) {
       table.Erase(key, entry);
       entry = nullptr;
     } else {
-      if (entry->value_size() != size) entry = table.Resize(key, entry, size);
       entry->set_type(ValueType::kString, encoding);
+      if (entry->value_size() != size) entry = table.Resize(key, entry, size);
     }
   }
   if (entry == nullptr) {
@@ -115,7 +118,7 @@ void Databases::AppendString(const Op& op, const KeyRef& key) {
     if (!op.payload.empty()) entry = table.Resize(key, entry, size);
     entry->set_type(ValueType::kString, Encoding::kRaw);
   }
-  std::copy(op.payload.begin(), op.payload.end(), entry->value_data() + op.offset);
+  if (!op.payload.empty()) std::ranges::copy(op.payload, entry->value_data() + op.offset);
   ReportTouched(op.db, key.bytes);
 }
 
@@ -132,7 +135,8 @@ void Databases::WriteString(const Op& op, const KeyRef& key) {
     CHECK(entry->type() == ValueType::kString);
     table.WillChange(key);
     old_size = entry->value_size();
-    if (end > old_size) entry = table.Resize(key, entry, end);
+    if (end > old_size || entry->has_readers())
+      entry = table.Resize(key, entry, std::max(end, old_size));
     entry->set_type(ValueType::kString, Encoding::kRaw);
   }
   if (op.offset > old_size) std::memset(entry->value_data() + old_size, 0, op.offset - old_size);
@@ -197,6 +201,8 @@ Entry* Databases::MakeTarget(const Op& op, const KeyRef& key, const KeyRef& key2
   if (Entry* const old = Live(to, key2)) to.Erase(key2, old, detached_);
   // Look the source up again, because changing a table may move its entries.
   source = from.table()->Find(key);
+  if (op.kind == OpKind::kRename && source->is_shared())
+    return to.table()->InsertSharing(key2, *source);
   return to.table()->Insert(key2, source->type(), source->encoding(), source->value_size());
 }
 
@@ -206,7 +212,7 @@ void Databases::Rename(const Op& op, const KeyRef& key, const KeyRef& key2) {
   Database& from = At(op.db);
   Database& to = At(op.db2);
   const Entry* const source = from.table()->Find(key);
-  to.table()->CopyValue(*source, *made);
+  if (!source->is_shared()) to.table()->CopyValue(*source, *made);
   made->set_clock(source->clock());
   to.Adopt(key2, *made);
   from.Disown(key, *source);

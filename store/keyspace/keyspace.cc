@@ -152,6 +152,16 @@ uint64_t Keyspace::EntriesIn(uint32_t slot) const {
   return entries;
 }
 
+void Keyspace::ForEach(uint32_t db, TimeMs now, FunctionRef<void(const Entry&)> visit) const {
+  const Table* const table = impl_->TableAt(db);
+  if (table == nullptr) return;
+  const SlotSet* const own = impl_->own_slots;
+  table->ForEach([&](const Entry& entry) {
+    if (KeyLives(entry, now) && (own == nullptr || (*own)[SlotIn(db, SlotOf(entry.key()))]))
+      visit(entry);
+  });
+}
+
 uint64_t Keyspace::Scan(uint32_t db, uint64_t cursor, TimeMs now,
                         FunctionRef<void(const Entry&)> visit) const {
   const Table* const table = impl_->TableAt(db);

@@ -89,6 +89,8 @@ class Keyspace {
   /// Like Scan, but stops at the first slot of another shard and returns a cursor to that slot.
   uint64_t ScanOwnRun(uint32_t db, uint64_t cursor, TimeMs now,
                       FunctionRef<void(const Entry&)> visit) const;
+  /// Visits what a whole Scan would, but faster.
+  void ForEach(uint32_t db, TimeMs now, FunctionRef<void(const Entry&)> visit) const;
   /// Visits some live entries and returns the next cursor. See Table::Scan.
   uint64_t Scan(uint32_t db, uint64_t cursor, TimeMs now,
                 FunctionRef<void(const Entry&)> visit) const;

@@ -17,6 +17,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kPartBytes = 64 << 10;  // Strings above this size are emitted in parts.
+static_assert(kPartBytes >= Entry::kShortValueMax, "such strings have a SharedValue");
 constexpr size_t kBytesAUnit = 1 << 10;  // string bytes emitted per unit of budget
 constexpr size_t kElementsAtOnce = 64;   // Collections up to this size are emitted in one step.
 
@@ -25,35 +26,19 @@ constexpr size_t kElementsAtOnce = 64;   // Collections up to this size are emit
 struct KeyspaceCapture::Impl {
   /// The scan of one database, which keeps the number that it had when the capture began.
   struct DatabaseWalk final : TableCapture::Sink {
-    DatabaseWalk(Impl& capture, uint32_t number, Table& of)
-        : owner(capture), db(number), table(of), walk(of, *this) {}
-    void Take(const Entry& entry) override { owner.TakeEntry(*this, entry); }
-    void BeforeChange(const Position& position) override { owner.CopyRest(*this, position); }
+    DatabaseWalk(Impl& capture, uint32_t number, Table& table)
+        : owner(capture), db(number), walk(table, *this) {}
+    void Take(const Entry& entry) override { owner.TakeEntry(db, entry); }
 
     Impl& owner;
     const uint32_t db;
-    Table& table;
     TableCapture walk;
   };
 
-  /// A large string whose first `done` bytes have been emitted. The string is read in place until
-  /// it is modified.
+  /// A large string that is being emitted.
   struct LongString {
-    DatabaseWalk* database;
-    std::string key;
-    Position position;
     uint64_t number;
-    size_t size;
-    size_t done;
-    bool copied;
-    std::string rest;  // the string's bytes from `rest_at` on, once they are copied
-    size_t rest_at;
-
-    [[nodiscard]] KeyRef ref() const { return {key, position}; }
-    [[nodiscard]] std::string_view Next() const {
-      const std::string_view all = copied ? rest : database->table.Find(ref())->value();
-      return all.substr(done - (copied ? rest_at : 0), kPartBytes);
-    }
+    SharedBytes rest;
   };
 
   Impl(Keyspace& captured, TimeMs at, CaptureSink& to)
@@ -67,25 +52,15 @@ struct KeyspaceCapture::Impl {
     }
   }
 
-  void TakeEntry(DatabaseWalk& database, const Entry& entry) {
+  void TakeEntry(uint32_t db, const Entry& entry) {
     if (!KeyLives(entry, time)) return;
     if (entry.encoding() == Encoding::kTable || IsTimedHash(entry.type(), entry.encoding()))
-      return TakeElements(database.db, entry);
-    if (entry.compressed()) return sink.OnEntry(database.db, keys.Plain(entry));
+      return TakeElements(db, entry);
+    if (entry.compressed()) return sink.OnEntry(db, keys.Plain(entry));
     if (entry.value_size() <= kPartBytes || entry.type() != ValueType::kString)
-      return sink.OnEntry(database.db, entry);
-    Begin(database.db, entry, entry.value_size());
-    const Position position = keys.Ref(entry.key()).position;
-    strings.push_back({&database,
-                       std::string(entry.key()),
-                       position,
-                       begun - 1,
-                       entry.value_size(),
-                       0,
-                       false,
-                       {},
-                       0});
-    database.walk.Watch(position);
+      return sink.OnEntry(db, entry);
+    strings.push_back({begun, SharedBytes::Of(*entry.shared(), entry.value())});
+    Begin(db, entry, entry.value_size());
   }
 
   /// Emits a collection's elements: all at once if there are few, otherwise incrementally.
@@ -108,26 +83,13 @@ struct KeyspaceCapture::Impl {
         {begun++, db, entry.key(), entry.type(), entry.encoding(), entry.deadline(), size, &entry});
   }
 
-  /// Copies the unread part of each string at `position`, because the string is about to change.
-  void CopyRest(DatabaseWalk& database, const Position& position) {
-    for (LongString& string : strings) {
-      if (string.copied || string.database != &database || string.position != position) continue;
-      string.rest = database.table.Find(string.ref())->value().substr(string.done);
-      string.rest_at = string.done;
-      string.copied = true;
-      database.walk.Unwatch(position);
-    }
-  }
-
   void StepString(size_t& budget) {
     LongString& string = strings.front();
-    const std::string_view part = string.Next();
+    const std::string_view part = string.rest.bytes.substr(0, kPartBytes);
     sink.OnBytes(string.number, part);
-    string.done += part.size();
+    string.rest.bytes.remove_prefix(part.size());
     budget -= std::min(budget, part.size() / kBytesAUnit + 1);
-    if (string.done < string.size) return;
-    if (!string.copied) string.database->walk.Unwatch(string.position);
-    strings.pop_front();
+    if (string.rest.bytes.empty()) strings.pop_front();
   }
 
   Keyspace& keys;
@@ -155,8 +117,7 @@ bool KeyspaceCapture::Step(size_t budget) {
     } else if (!impl.insides.empty()) {
       if (impl.insides.front()->Step(budget)) impl.insides.pop_front();
     } else if (!impl.databases.empty()) {
-      if (impl.databases.back()->walk.Step(budget) && impl.strings.empty())
-        impl.databases.pop_back();
+      if (impl.databases.back()->walk.Step(budget)) impl.databases.pop_back();
     } else {
       return impl.sessions.Step(budget);
     }
@@ -170,8 +131,10 @@ size_t KeyspaceCapture::memory_bytes() const {
   size_t bytes = impl_->sessions.memory_bytes();
   for (const auto& database : impl_->databases) bytes += database->walk.memory_bytes();
   for (const auto& inside : impl_->insides) bytes += inside->memory_bytes();
-  for (const Impl::LongString& string : impl_->strings)
-    bytes += sizeof string + string.key.capacity() + string.rest.capacity();
+  for (const Impl::LongString& string : impl_->strings) {
+    const SharedValue& value = *string.rest.owner;
+    bytes += sizeof string + (value.entries == 0 ? value.block_bytes : 0);
+  }
   return bytes;
 }
 

@@ -43,7 +43,10 @@ size_t Held(const Entry& entry) {
 size_t SubtractSaturated(size_t a, size_t b) { return a - std::min(a, b); }
 
 size_t EntryMemory(size_t key_bytes, size_t value_bytes) {
-  return Allocated(Entry::BlockBytes(key_bytes, value_bytes)) + kIndexBytes;
+  const size_t whole = Allocated(Entry::BlockBytes(key_bytes, value_bytes)) + kIndexBytes;
+  // A long string takes two blocks.
+  return whole +
+         (value_bytes > Entry::kShortValueMax ? Allocated(Entry::SharingBytes(key_bytes)) : 0);
 }
 
 size_t MemoryForSession(const SessionSpace& sessions, const Op& op, bool follows_logout) {

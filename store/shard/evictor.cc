@@ -1,5 +1,7 @@
 #include "store/shard/evictor.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
 #include <cmath>
 #include <limits>
@@ -7,6 +9,7 @@
 #include <utility>
 
 #include "store/base/check.h"
+#include "store/base/prefetch.h"
 #include "store/base/random_bits.h"
 #include "store/collections/hash_value.h"
 #include "store/keyspace/restore_mark.h"
@@ -218,11 +221,16 @@ void Evictor::Consider(Pool& pool, uint64_t score, uint32_t db, std::string_view
 void Evictor::FillPool(TimeMs now) {
   const auto random = [this] { return NextRandom(); };
   keys_.ForEachDatabase([&](uint32_t db) {
-    for (uint32_t i = 0; i < options_.samples; ++i) {
+    // All samples are drawn before the first is read, so that their cache misses overlap.
+    absl::InlinedVector<const Entry*, 16> samples;
+    while (samples.size() < options_.samples) {
       const Entry* const entry = keys_.Sample(db, NeedsDeadline(), random);
-      if (entry == nullptr) return;
-      Consider(key_pool_, Score(*entry, now), db, entry->key());
+      if (entry == nullptr) break;
+      Prefetch(entry);
+      samples.push_back(entry);
     }
+    for (const Entry* const entry : samples)
+      Consider(key_pool_, Score(*entry, now), db, entry->key());
   });
 }
 

@@ -6,6 +6,7 @@
 
 #include "store/base/check.h"
 #include "store/base/time.h"
+#include "store/table/shared_value.h"
 #include "store/table/value_tag.h"
 
 namespace cloakroom {
@@ -32,7 +33,8 @@ struct CompressedTrailer {
 ///
 /// The long form has 4-byte sizes, for keys of at least 255 bytes or values of at least 64 KiB. An
 /// entry stays long when its value shrinks. Byte 6 is never 0xFF: see SlabHeap. For the tag, see
-/// TagCodes.
+/// TagCodes. In the long form, a nonzero byte 11 means that a pointer to a SharedValue stands in
+/// place of the value.
 class Entry {
  public:
   static constexpr uint32_t kHeaderBytes = 13;
@@ -42,6 +44,10 @@ class Entry {
   /// The size of a new entry with these key and value sizes.
   [[nodiscard]] static size_t BlockBytes(size_t key_bytes, size_t value_bytes) {
     return HeaderBytes(NeedsLong(key_bytes, value_bytes)) + key_bytes + value_bytes;
+  }
+  /// The size of an entry whose value is in a SharedValue.
+  [[nodiscard]] static size_t SharingBytes(size_t key_bytes) {
+    return kLongHeaderBytes + key_bytes + sizeof(void*);
   }
   [[nodiscard]] static bool NeedsLong(size_t key_bytes, size_t value_bytes) {
     return key_bytes >= kLong || value_bytes > kShortValueMax;
@@ -61,6 +67,15 @@ class Entry {
     // The key follows the header, outside bytes_.
     auto* const text = reinterpret_cast<char*>(bytes_);
     std::memcpy(text + HeaderBytes(is_long), key.data(), key.size());
+  }
+
+  /// Like Init, for a string of more than kShortValueMax bytes that is in `value`.
+  void InitSharing(std::string_view key, Encoding encoding, SharedValue& value,
+                   uint32_t value_bytes) {
+    DCHECK(value_bytes > kShortValueMax);
+    Init(key, ValueType::kString, encoding, value_bytes);
+    bytes_[kValueSizeAt] = 1;
+    set_shared(value);
   }
 
   [[nodiscard]] TimeMs deadline() const {
@@ -137,7 +152,11 @@ class Entry {
     return stored();
   }
   /// The stored bytes of the value, which may be compressed.
-  [[nodiscard]] std::string_view stored() const { return {key().end(), value_size()}; }
+  [[nodiscard]] std::string_view stored() const {
+    if (is_shared()) [[unlikely]]
+      return {shared()->data(), value_size()};
+    return {key().end(), value_size()};
+  }
   /// The uncompressed size of the value.
   [[nodiscard]] uint32_t plain_size() const {
     return compressed() ? trailer().plain_bytes : value_size();
@@ -156,10 +175,30 @@ class Entry {
     std::memcpy(const_cast<char*>(stored().end()) - CompressedTrailer::kBytes, &bits,
                 CompressedTrailer::kBytes);
   }
-  [[nodiscard]] char* value_data() { return const_cast<char*>(key().end()); }
+  /// Precondition: the value has no readers. Table::Resize sees to that.
+  [[nodiscard]] char* value_data() {
+    DCHECK(!has_readers());
+    return const_cast<char*>(stored().data());
+  }
+
+  [[nodiscard]] bool is_shared() const { return is_long() && bytes_[kValueSizeAt] != 0; }
+  [[nodiscard]] bool has_readers() const { return is_shared() && shared()->readers > 0; }
+  /// Precondition: the entry is_shared.
+  [[nodiscard]] SharedValue* shared() const {
+    DCHECK(is_shared());
+    void* value = nullptr;
+    std::memcpy(static_cast<void*>(&value), key().end(), sizeof value);
+    return static_cast<SharedValue*>(value);
+  }
+  /// Only a Table may call this, because it counts the value's memory.
+  void set_shared(SharedValue& value) {
+    const void* const pointer = &value;
+    std::memcpy(const_cast<char*>(key().end()), static_cast<const void*>(&pointer), sizeof pointer);
+  }
 
   /// Bytes before the value.
   [[nodiscard]] size_t FixedBytes() const { return HeaderBytes(is_long()) + key().size(); }
+  /// With the value, even if that is in a block of its own.
   [[nodiscard]] size_t BlockBytes() const { return FixedBytes() + value_size(); }
 
  private:

@@ -112,9 +112,18 @@ void SlabHeap::ForEachOnPage(Block block, FunctionRef<void(const void*)> visit) 
 Block SlabHeap::AllocateFromMalloc(size_t bytes) {
   void* at = std::malloc(bytes);
   CheckAllocation(at != nullptr);
-  malloc_bytes_ += malloc_usable_size(at);
-  ++malloc_blocks_;
+  Adopt({at, BlockKind::kMalloc});
   return {at, BlockKind::kMalloc};
+}
+
+void SlabHeap::Adopt(Block block) {
+  malloc_bytes_ += malloc_usable_size(block.at);
+  ++malloc_blocks_;
+}
+
+void SlabHeap::Disown(Block block) {
+  malloc_bytes_ -= malloc_usable_size(block.at);
+  --malloc_blocks_;
 }
 
 bool SlabHeap::WantsMalloc(size_t size_class) {
@@ -141,10 +150,14 @@ SlabHeap::Class& SlabHeap::ClassAt(size_t size_class) {
 
 Block SlabHeap::Allocate(size_t bytes) {
   if (bytes > kSlabBytesMax) {
+    if (bytes < DeferredFree::kBlockBytesMin / 2) return AllocateFromMalloc(bytes);
     // Free up to twice the requested size first. Otherwise a transaction that repeatedly overwrites
     // a value would keep every copy in memory.
-    if (bytes >= DeferredFree::kBlockBytesMin / 2) FreeDeferred(bytes / 2048);
-    return AllocateFromMalloc(bytes);
+    FreeDeferred(bytes / 2048);
+    const Block block = AllocateFromMalloc(bytes);
+    reusable_bytes_ =
+        static_cast<uint32_t>(std::min(reusable_bytes_ + Capacity(block), kReusedBytesMax));
+    return block;
   }
   const size_t size_class = ClassOf(bytes);
   if ((!classes_ || classes_->malloc_bytes[size_class] < kSmallClassBytes) &&
@@ -174,7 +187,10 @@ void SlabHeap::Free(Block block) {
   if (block.kind == BlockKind::kMalloc) {
     const size_t bytes = malloc_usable_size(block.at);
     --malloc_blocks_;
-    if (defers_ && bytes >= DeferredFree::kBlockBytesMin) return deferred_.Add(block.at, bytes);
+    if (defers_ && bytes >= DeferredFree::kBlockBytesMin) {
+      if (bytes > reusable_bytes_) return deferred_.Add(block.at, bytes);
+      reusable_bytes_ -= static_cast<uint32_t>(bytes);
+    }
     malloc_bytes_ -= bytes;
     std::free(block.at);
     return;
@@ -199,6 +215,23 @@ void SlabHeap::Free(Block block) {
   // A size class may keep one empty page as a spare, but only while it has live blocks.
   while (c && c->live == 0) FreePage(EmptiestPage(*c));
   if (c) RecordSparse(*c);
+}
+
+bool SlabHeap::FreePages(size_t pages) {
+  for (size_t number = 0; pages > 0 && page_bytes_ > 0;) {
+    Page* page = evacuated_;
+    while (page == nullptr) {
+      if (const std::unique_ptr<Class>& c = classes_->made[number])
+        page = *std::ranges::find_if(c->bins, [](const Page* first) { return first != nullptr; });
+      else
+        ++number;
+    }
+    slab_used_bytes_ -= size_t{page->live} * page->block_bytes;
+    page->owner->live -= page->live;
+    FreePage(page);
+    --pages;
+  }
+  return page_bytes_ == 0;
 }
 
 size_t SlabHeap::FreeDeferred(size_t budget) {
@@ -334,10 +367,10 @@ bool SlabHeap::IsSparse(const Class& c) {
 }
 
 void SlabHeap::RecordSparse(const Class& c) {
-  if (!IsSparse(c)) return;
   uint64_t& word = classes_->sparse[c.number / 64];
   const uint64_t bit = uint64_t{1} << (c.number % 64);
-  sparse_count_ += (word & bit) == 0;
+  if ((word & bit) != 0 || !IsSparse(c)) return;
+  ++sparse_count_;
   word |= bit;
 }
 

@@ -50,6 +50,9 @@ class SlabHeap {
   /// byte 6 must not be 0xFF. Precondition: bytes >= 8.
   [[nodiscard]] Block Allocate(size_t bytes);
   void Free(Block block);
+  /// Starts and stops counting a block from malloc that another heap or a reader also holds.
+  void Adopt(Block block);
+  void Disown(Block block);
   /// Resizes `block` to `bytes`, preserving its first `used` bytes. The block may move.
   [[nodiscard]] Block Resize(Block block, size_t used, size_t bytes);
   /// Rounds `bytes` up to its size class.
@@ -69,8 +72,15 @@ class SlabHeap {
   /// second. O(classes in use).
   void MarkStablePages();
 
-  /// Makes Free queue huge blocks from now on. The owner must then call FreeDeferred.
-  void DeferHugeFrees() { defers_ = true; }
+  /// Frees some pages, with all blocks on them. Returns true when none is left.
+  [[nodiscard]] bool FreePages(size_t pages);
+
+  /// Makes Free queue huge blocks from now on, except those that make up for later allocations.
+  /// The owner must then call FreeDeferred.
+  void DeferHugeFrees() {
+    defers_ = true;
+    reusable_bytes_ = 0;
+  }
   /// Returns about `budget` pages of queued blocks to the kernel. Returns the unused budget.
   size_t FreeDeferred(size_t budget);
   [[nodiscard]] bool HasDeferredFrees() const { return !deferred_.empty(); }
@@ -104,6 +114,9 @@ class SlabHeap {
   static constexpr size_t kSmallHeapBytes = 48 << 10;
   // In a larger table, the first bytes of each class, up to this many, still come from malloc.
   static constexpr uint32_t kSmallClassBytes = 3 << 10;
+  // Huge blocks return to malloc at once while they only make up for this much in new ones. A value
+  // that is replaced then reuses its pages, whose faults would cost several times the copying.
+  static constexpr size_t kReusedBytesMax = size_t{4} << 20;
   static constexpr uint32_t kBins = 8;  // bin n holds pages that are n/8 to (n+1)/8 full
   static constexpr uint32_t kFullBin = kBins;
 
@@ -153,6 +166,7 @@ class SlabHeap {
   size_t slab_used_bytes_ = 0;
   size_t malloc_bytes_ = 0;
   size_t malloc_blocks_ = 0;
+  uint32_t reusable_bytes_ = 0;  // see kReusedBytesMax
   bool defers_ = false;
   DeferredFree deferred_;
 };

@@ -19,7 +19,8 @@ Table::~Table() {
   impl_->index.segments().ForEach([this](IndexWord word) {
     word.segment().ForAll([this](const Segment::Place& place, uint32_t) {
       const PlaceWord at = place.Load();
-      if (KindOf(at) == BlockKind::kMalloc) impl_->heap.Free({EntryOf(at), BlockKind::kMalloc});
+      if (KindOf(at) == BlockKind::kMalloc || (impl_->shared_size > 0 && EntryOf(at)->is_shared()))
+        impl_->Free(at);
     });
   });
 }
@@ -68,7 +69,7 @@ void Table::PrefetchEntry(const Position& position) const {
 // value costs at least 70 ns, and an unnecessary prefetch about 1 ns (bench/PROFILE.md).
 void Table::Impl::RecordBlockSize() {
   constexpr size_t kLinesMax = 10;
-  const size_t blocks = size - heap.malloc_blocks();
+  const size_t blocks = size + shared_size - heap.malloc_blocks();
   if (blocks == 0) return;
   lines_fetched =
       static_cast<uint32_t>(std::min(heap.slab_used_bytes() / blocks / 64 + 2, kLinesMax));
@@ -77,12 +78,21 @@ void Table::Impl::RecordBlockSize() {
 void Table::Reserve(size_t count) { impl_->index.Reserve(count); }
 
 Entry* Table::Insert(const KeyRef& key, ValueType type, Encoding encoding, size_t value_bytes) {
-  DCHECK(Find(key) == nullptr);
   CHECK(value_bytes <= UINT32_MAX);
+  Impl& t = *impl_;
+  if (t.Shares(type, value_bytes)) [[unlikely]]
+    return Link(key, t.NewSharing(key.bytes, encoding, t.NewShared(value_bytes), value_bytes));
+  const Block block = t.heap.Allocate(Entry::BlockBytes(key.bytes.size(), value_bytes));
+  static_cast<Entry*>(block.at)->Init(key.bytes, type, encoding,
+                                      static_cast<uint32_t>(value_bytes));
+  return Link(key, block);
+}
+
+/// Adds the new entry in `block` to the index.
+Entry* Table::Link(const KeyRef& key, Block block) {
+  DCHECK(Find(key) == nullptr);
   WillChange(key);
-  const Block block = impl_->heap.Allocate(Entry::BlockBytes(key.bytes.size(), value_bytes));
-  auto* entry = static_cast<Entry*>(block.at);
-  entry->Init(key.bytes, type, encoding, static_cast<uint32_t>(value_bytes));
+  auto* const entry = static_cast<Entry*>(block.at);
   impl_->index.Insert(key.position, MakePlaceWord(entry, block.kind));
   if ((++impl_->size & 1023) == 0) impl_->RecordBlockSize();
   if (impl_->options.count_slots) {
@@ -99,11 +109,16 @@ Entry* Table::Resize(const KeyRef& key, Entry* entry, size_t value_bytes) {
     CHECK(!entry->compressed());
     entry->set_form(ValueForm::kPlain);  // The new value may be compressible.
   }
+  if (entry->is_shared()) [[unlikely]] {
+    impl_->ResizeShared(*entry, value_bytes);
+    return entry;
+  }
   const Segment::Place place = impl_->index.PlaceOf(key.position, entry);
   const PlaceWord old = place.Load();
   const Block held{entry, KindOf(old)};
   Block block;
-  if (value_bytes > Entry::kShortValueMax && !entry->is_long()) [[unlikely]] {
+  if (value_bytes > Entry::kShortValueMax &&
+      (!entry->is_long() || impl_->Shares(entry->type(), value_bytes))) [[unlikely]] {
     block = impl_->Lengthen(held, value_bytes);
   } else {
     const size_t fixed = entry->FixedBytes();
@@ -116,14 +131,18 @@ Entry* Table::Resize(const KeyRef& key, Entry* entry, size_t value_bytes) {
   return fresh;
 }
 
-// Moves an entry to a new block with a long header, when its value outgrows the short header.
+// Replaces an entry whose value outgrows the short header, or now needs a SharedValue.
 Block Table::Impl::Lengthen(Block old, size_t value_bytes) {
   const auto* entry = static_cast<const Entry*>(old.at);
   const std::string_view key = entry->key();
-  const std::string_view value = entry->value();
-  const Block block = heap.Allocate(Entry::BlockBytes(key.size(), value_bytes));
+  const std::string_view value = entry->value().substr(0, value_bytes);
+  const bool shares = Shares(entry->type(), value_bytes);
+  const Block block = shares
+                          ? NewSharing(key, entry->encoding(), NewShared(value_bytes), value_bytes)
+                          : heap.Allocate(Entry::BlockBytes(key.size(), value_bytes));
   auto* fresh = static_cast<Entry*>(block.at);
-  fresh->Init(key, entry->type(), entry->encoding(), static_cast<uint32_t>(value_bytes));
+  if (!shares)
+    fresh->Init(key, entry->type(), entry->encoding(), static_cast<uint32_t>(value_bytes));
   fresh->set_deadline(entry->deadline());
   fresh->set_armed(entry->armed());
   fresh->set_clock(entry->clock());
@@ -136,8 +155,7 @@ void Table::Erase(const KeyRef& key, Entry* entry) {
   WillChange(key);
   impl_->Uncount(*entry);
   const TimeMs deadline = entry->deadline();
-  const PlaceWord word = impl_->index.Remove(key.position, entry);
-  impl_->heap.Free({entry, KindOf(word)});
+  impl_->Free(impl_->index.Remove(key.position, entry));
   --impl_->size;
   if (impl_->slot_counts) --impl_->slot_counts[key.position.slot];
   if (deadline != kNoDeadline) {
@@ -198,6 +216,7 @@ size_t Table::CountBlockBytes() const {
     word.segment().ForAll([&bytes](const Segment::Place& place, uint32_t) {
       const PlaceWord at = place.Load();
       bytes += SlabHeap::Capacity({EntryOf(at), KindOf(at)});
+      if (EntryOf(at)->is_shared()) bytes += EntryOf(at)->shared()->block_bytes;
     });
   });
   return bytes;

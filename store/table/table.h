@@ -15,6 +15,7 @@ namespace cloakroom {
 
 class CompressedValues;
 class TableCapture;
+struct Block;
 
 /// A hash table for one database, the sessions, or one large collection. It combines the index (see
 /// segment_index.h), a slab heap for the entries, and an expiry wheel. The index grows segment by
@@ -24,9 +25,10 @@ class TableCapture;
 class Table {
  public:
   struct Options {
-    bool count_slots = true;  // count the entries of each slot (64 KiB once used)
-    bool expires = true;      // use an expiry wheel; if false, deadlines are only stored
-    bool compacts = false;    // the owner calls Compact, so huge blocks are freed lazily
+    bool count_slots = true;      // count the entries of each slot (64 KiB once used)
+    bool expires = true;          // use an expiry wheel; if false, deadlines are only stored
+    bool compacts = false;        // the owner calls Compact, so huge blocks are freed lazily
+    bool shares_strings = false;  // each string above Entry::kShortValueMax has a SharedValue
     /// Computes the position of an entry's key. Needed when blocks move and segments split.
     Position (*locate)(const void* context, std::string_view key) = nullptr;
     const void* context = nullptr;
@@ -56,9 +58,13 @@ class Table {
 
   /// Adds an entry with an uninitialized value and no deadline. Precondition: `key` is absent.
   Entry* Insert(const KeyRef& key, ValueType type, Encoding encoding, size_t value_bytes);
+  /// Adds an entry that points to the SharedValue of `source`, which may be in another table. Erase
+  /// `source` before either value changes. O(1). Precondition: `key` is absent.
+  Entry* InsertSharing(const KeyRef& key, const Entry& source);
 
   /// Resizes the value of `entry` to `value_bytes`. Keeps the header, the key and the first
-  /// min(old, new) bytes of the value. The block may move. O(1) and the copy.
+  /// min(old, new) bytes of the value. The block may move, and a value with readers is copied.
+  /// O(1) and the copy.
   ///   precondition  the entry is not compressed
   Entry* Resize(const KeyRef& key, Entry* entry, size_t value_bytes);
 
@@ -108,6 +114,8 @@ class Table {
   [[nodiscard]] size_t WithDeadline() const;
   [[nodiscard]] TimeMs MeanDeadline() const;
 
+  /// Visits all entries, much faster than a scan. `visit` must not change the table.
+  void ForEach(FunctionRef<void(const Entry&)> visit) const;
   /// Visits the entries of one home bucket and returns the next cursor. A scan starts and ends at
   /// cursor 0. An entry that is present throughout the scan is visited at least once, however the
   /// table changes. Cursors are below 2^53. `visit` must not change the table.
@@ -159,6 +167,10 @@ class Table {
   /// the table is empty and its huge blocks are freed.
   bool Drain(size_t budget, FunctionRef<void(Entry*)> release);
 
+  /// Like Drain, but faster, because it does not read the entries. Precondition: none is
+  /// compressed, shared or has a timer, and none points to anything.
+  bool Discard(size_t budget);
+
   struct Memory {
     size_t index_bytes = 0;  // segments, directories, slot counts
     size_t slab_bytes = 0;   // slab pages, including their free space
@@ -181,6 +193,7 @@ class Table {
 
  private:
   friend class TableCapture;
+  Entry* Link(const KeyRef& key, Block block);
   void NotifyCapture(const Position& position);
   void DropCompressed(const KeyRef& key, Entry& entry);
 

@@ -36,22 +36,12 @@ bool TableCapture::WasHandedOut(const Position& position) const {
 // All entries at one position are emitted together, so tracking positions is sufficient even if
 // keys collide.
 void TableCapture::BeforeChange(const Position& position) {
-  if (!done_ && !WasHandedOut(position) && touched_.Insert(position)) {
-    const Table::Impl& t = *table_.impl_;
-    t.index.Search(position, [&](const Entry* entry) {
-      if (t.Locate(*entry) == position && !InjectBug(Bug::kMissesOldValue)) sink_.Take(*entry);
-      return false;
-    });
-  }
-  if (!watched_.empty() && std::find(watched_.begin(), watched_.end(), position) != watched_.end())
-      [[unlikely]]
-    sink_.BeforeChange(position);
-}
-
-void TableCapture::Unwatch(const Position& position) {
-  const auto it = std::find(watched_.begin(), watched_.end(), position);
-  CHECK(it != watched_.end());
-  watched_.erase(it);
+  if (done_ || WasHandedOut(position) || !touched_.Insert(position)) return;
+  const Table::Impl& t = *table_.impl_;
+  t.index.Search(position, [&](const Entry* entry) {
+    if (t.Locate(*entry) == position && !InjectBug(Bug::kMissesOldValue)) sink_.Take(*entry);
+    return false;
+  });
 }
 
 bool TableCapture::Step(size_t& budget) {

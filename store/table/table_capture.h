@@ -30,8 +30,6 @@ class TableCapture {
     virtual ~Sink() = default;
     /// Receives an entry, which is valid only during the call. Must not change the table.
     virtual void Take(const Entry& entry) = 0;
-    /// Called before the entry at a watched position changes.
-    virtual void BeforeChange(const Position& /*position*/) {}
   };
 
   /// A table has one capture at a time. The table and the sink must outlive it. O(1).
@@ -45,13 +43,8 @@ class TableCapture {
   [[nodiscard]] bool done() const { return done_; }
   /// An estimate of the memory that the capture holds until it finishes.
   [[nodiscard]] size_t memory_bytes() const {
-    return touched_.memory_bytes() + watched_.capacity() * sizeof(Position) +
-           batch_.capacity() * sizeof(void*);
+    return touched_.memory_bytes() + batch_.capacity() * sizeof(void*);
   }
-
-  /// Requests Sink::BeforeChange for an emitted position, for sinks that read a value in parts.
-  void Watch(const Position& position) { watched_.push_back(position); }
-  void Unwatch(const Position& position);
 
  private:
   friend class Table;
@@ -73,7 +66,6 @@ class TableCapture {
   uint64_t prefix_ = 0;
   bool done_ = false;
   PositionSet touched_;
-  std::vector<Position> watched_;
   std::vector<const Entry*> batch_;  // gathered, and being prefetched
   std::vector<Position> positions_;  // parallel to batch_
 };

@@ -17,7 +17,7 @@ namespace cloakroom {
 __extension__ typedef unsigned __int128 DeadlineSum;
 
 /// The state of a Table, shared by table.cc (mutation), table_scan.cc (iteration), table_expiry.cc,
-/// table_upkeep.cc (compaction and draining) and table_compress.cc.
+/// table_upkeep.cc (compaction and draining), table_compress.cc and table_shared.cc.
 struct Table::Impl {
   explicit Impl(const Options& given)
       : options(given), index(Locator{given.locate, given.context}) {
@@ -31,6 +31,7 @@ struct Table::Impl {
   std::unique_ptr<uint32_t[]> slot_counts;  // created with the first entry
   size_t size = 0;
   size_t compressed_size = 0;
+  size_t shared_size = 0;
   size_t with_deadline = 0;
   DeadlineSum deadline_sum = 0;
   uint32_t drain_from = 0;
@@ -51,6 +52,26 @@ struct Table::Impl {
   }
   void CountCompressed(const Entry& entry);
   void UncountCompressed(const Entry& entry);
+
+  [[nodiscard]] bool Shares(ValueType type, size_t value_bytes) const {
+    return value_bytes > Entry::kShortValueMax && type == ValueType::kString &&
+           options.shares_strings;
+  }
+  [[nodiscard]] SharedValue& NewShared(size_t value_bytes);
+  /// Allocates an entry that points to `value`.
+  [[nodiscard]] Block NewSharing(std::string_view key, Encoding encoding, SharedValue& value,
+                                 size_t value_bytes);
+  void ResizeShared(Entry& entry, size_t value_bytes);
+  void Release(SharedValue& value);
+  /// Frees the block of an entry that has left the index, and releases its SharedValue.
+  void Free(PlaceWord word) {
+    Entry* const entry = EntryOf(word);
+    if (entry->is_shared()) [[unlikely]] {
+      Release(*entry->shared());
+      --shared_size;
+    }
+    heap.Free({entry, KindOf(word)});
+  }
 
   /// Visits the entries that match `timer`, in every segment that its prefix spans.
   template <typename Visit>

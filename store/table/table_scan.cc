@@ -31,6 +31,7 @@ constexpr uint64_t kPlaceMask = (uint64_t{1} << kPlaceBits) - 1;
 // One step of ScanSlots keeps scanning slots until it has found about this many entries.
 constexpr uint32_t kSlotsEntries = 128;
 constexpr size_t kEntriesAhead = 16;  // the prefetch distance, in entries
+constexpr size_t kUsualEntryBytes = 48;
 
 uint64_t CursorAt(uint32_t slot) {
   return slot < kSlotCount ? uint64_t{slot} << Table::kSlotOfCursorShift : 0;
@@ -134,25 +135,36 @@ uint64_t StepInSlot(const SegmentIndex& index, uint32_t slot, uint64_t tag, uint
   return CursorAt(slot) | (next >> kOwnShift) << kShift | tag << kPlaceBits | (next & kPlaceMask);
 }
 
+/// Visits the entries of one segment. They are collected first, so that they can be prefetched.
+template <typename Visit>
+void VisitEntries(Segment segment, Visit visit) {
+  std::array<Entry*, Segment::kPlacesMax> entries;
+  size_t count = 0;
+  segment.ForAll([&](const Segment::Place& place, uint32_t /*home*/) {
+    entries[count++] = EntryOf(place.Load());
+  });
+  for (size_t i = 0; i < count + kEntriesAhead; ++i) {
+    if (i < count) {
+      Prefetch(entries[i]);
+      Prefetch(reinterpret_cast<const char*>(entries[i]) + kUsualEntryBytes);
+    }
+    if (i >= kEntriesAhead) visit(*entries[i - kEntriesAhead]);
+  }
+}
+
 /// Visits the entries of the segment of `word` and of its chain, with their positions.
 template <typename Visit>
 void VisitSegment(const SegmentIndex& index, IndexWord word, Visit visit) {
   if (!word.IsSegment()) return;
-  for (; word.bits != 0; word.bits = word.segment().header().next) {
-    // Collect and prefetch the entries first, because each must be read to find its slot.
-    std::array<Entry*, Segment::kPlacesMax> entries;
-    size_t count = 0;
-    word.segment().ForAll([&](const Segment::Place& place, uint32_t /*home*/) {
-      entries[count++] = EntryOf(place.Load());
-    });
-    for (size_t i = 0; i < count; ++i) {
-      if (i + kEntriesAhead < count) Prefetch(entries[i + kEntriesAhead]);
-      visit(*entries[i], index.locator()(*entries[i]));
-    }
-  }
+  for (; word.bits != 0; word.bits = word.segment().header().next)
+    VisitEntries(word.segment(), [&](Entry& entry) { visit(entry, index.locator()(entry)); });
 }
 
 }  // namespace
+
+void Table::ForEach(FunctionRef<void(const Entry&)> visit) const {
+  impl_->index.segments().ForEach([visit](IndexWord word) { VisitEntries(word.segment(), visit); });
+}
 
 uint64_t Table::Scan(uint64_t cursor, FunctionRef<void(Entry&)> visit) const {
   return Scanner(impl_->index, PrefixRange{}).Step(cursor, visit);

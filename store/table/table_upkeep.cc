@@ -45,11 +45,26 @@ bool Table::Drain(size_t budget, FunctionRef<void(Entry*)> release) {
     release(entry);
     t.Uncount(*entry);
     if (entry->deadline() != kNoDeadline) t.ForgetDeadline(entry->deadline());
-    t.heap.Free({entry, KindOf(word)});
+    t.Free(word);
     --t.size;
   }
   (void)t.heap.FreeDeferred(budget);
   return t.size == 0 && !t.heap.HasDeferredFrees();
+}
+
+bool Table::Discard(size_t budget) {
+  constexpr size_t kUnitsAPage = 64;
+  Impl& t = *impl_;
+  CHECK(!captured() && !t.wheel && t.compressed_size + t.shared_size == 0);
+  t.heap.DeferHugeFrees();
+  for (; budget > 0; --budget, --t.size) {
+    const PlaceWord word = t.index.TakeAny(t.drain_from);
+    if (word == 0) break;
+    if (KindOf(word) == BlockKind::kMalloc) t.heap.Free({EntryOf(word), BlockKind::kMalloc});
+  }
+  budget = t.heap.FreeDeferred(budget);
+  return t.size == 0 && !t.heap.HasDeferredFrees() &&
+         t.heap.FreePages((budget + kUnitsAPage - 1) / kUnitsAPage);
 }
 
 }  // namespace cloakroom

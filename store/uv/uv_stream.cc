@@ -160,6 +160,21 @@ size_t UvStream::TryWrite(std::string_view bytes) {
   return taken > 0 ? static_cast<size_t>(taken) : 0;
 }
 
+size_t UvStream::TryWriteParts(const Parts& parts) {
+  int fd = -1;
+  if (write_ != nullptr || broken_ || uv_fileno(reinterpret_cast<uv_handle_t*>(handle()), &fd) != 0)
+    return 0;
+  std::array<iovec, std::tuple_size_v<Parts>> vectors{};
+  std::ranges::transform(parts, vectors.begin(), [](std::string_view part) {
+    return iovec{const_cast<char*>(part.data()), part.size()};
+  });
+  msghdr message{};
+  message.msg_iov = vectors.data();
+  message.msg_iovlen = vectors.size();
+  const ssize_t taken = sendmsg(fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
+  return taken > 0 ? static_cast<size_t>(taken) : 0;
+}
+
 void UvStream::Write(std::string bytes, size_t from) {
   CHECK(write_ == nullptr && from < bytes.size());
   // libuv accepts no writes after a read error. The Broken event notifies the caller.

@@ -34,6 +34,7 @@ class UvStream final : public Stream {
   void StartReading() override;
   void StopReading() override;
   [[nodiscard]] size_t TryWrite(std::string_view bytes) override;
+  [[nodiscard]] size_t TryWriteParts(const Parts& parts) override;
   void Write(std::string bytes, size_t from) override;
   [[nodiscard]] size_t Unwritten() const override;
   void SetKeepAlive(int seconds) override;

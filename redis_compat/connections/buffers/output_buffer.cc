@@ -90,17 +90,46 @@ void OutputBuffer::Enqueue(Chunk chunk) {
   if (chunk.text.size() <= kCopiedBytesMax) chunk.text.shrink_to_fit();
   Backlog& backlog = EnsureBacklog();
   backlog.holds += chunk.holds.size();
-  backlog.bytes += chunk.text.size() + (chunk.shared ? chunk.shared->size() : 0);
+  backlog.bytes += chunk.text.size() + chunk.shared.bytes.size() + chunk.shared.end.size();
   if (!chunk.text.empty()) backlog.allocated += AllocationSize(chunk.text.capacity());
-  if (chunk.shared) backlog.allocated += kSharedPieceBytes;
+  backlog.allocated += chunk.shared.charged_bytes;
   backlog.chunks.push_back(std::move(chunk));
 }
 
-void OutputBuffer::AppendShared(std::shared_ptr<const std::string> message) {
+void OutputBuffer::AppendShared(Shared shared) {
   DCHECK(!awaits_replicas());
   Enqueue({.text = std::exchange(text_, {}),
-           .shared = std::move(message),
+           .shared = std::move(shared),
            .holds = std::exchange(holds_, {})});
+}
+
+/// Passes as much of `chunk` to an idle stream as it takes. Returns whether that was all.
+bool OutputBuffer::Send(Stream& stream, Chunk& chunk) {
+  Shared& shared = chunk.shared;
+  const auto drop = [&](size_t bytes) {
+    const size_t of_bytes = std::min(bytes, shared.bytes.size());
+    shared.bytes.remove_prefix(of_bytes);
+    shared.end.remove_prefix(bytes - of_bytes);
+    backlog_->bytes -= bytes;
+  };
+  const auto is_sent = [&shared] { return shared.bytes.empty() && shared.end.empty(); };
+  std::string text = std::exchange(chunk.text, {});
+  backlog_->bytes -= text.size();
+  if (!text.empty()) backlog_->allocated -= AllocationSize(text.capacity());
+  const size_t taken = stream.TryWriteParts({text, shared.bytes, shared.end});
+  if (taken < text.size()) {
+    Write(stream, std::move(text), taken);
+    return is_sent();
+  }
+  drop(taken - text.size());
+  if (is_sent()) return true;
+  // Queue one piece with Write(), because the stream signals that it has drained only after a
+  // buffered write.
+  std::string piece(shared.bytes.empty() ? shared.end
+                                         : shared.bytes.substr(0, kSharedPieceBytes - 1));
+  drop(piece.size());
+  Write(stream, std::move(piece), 0);
+  return is_sent();
 }
 
 size_t OutputBuffer::FlushQueue(Stream& stream, Reached reached) {
@@ -113,24 +142,8 @@ size_t OutputBuffer::FlushQueue(Stream& stream, Reached reached) {
   while (stream.Unwritten() == 0 && !backlog_->chunks.empty()) {
     Chunk& chunk = backlog_->chunks.front();
     if (!chunk.holds.empty()) break;
-    if (std::string text = std::exchange(chunk.text, {}); !text.empty()) {
-      backlog_->bytes -= text.size();
-      backlog_->allocated -= AllocationSize(text.capacity());
-      if (const size_t taken = stream.TryWrite(text); taken < text.size())
-        Write(stream, std::move(text), taken);
-      if (chunk.shared) continue;
-    } else {
-      const std::string_view rest = std::string_view(*chunk.shared).substr(chunk.shared_sent);
-      const size_t taken = stream.TryWrite(rest);
-      // Queue one piece with Write(), because the stream signals that it has drained only after a
-      // buffered write.
-      const std::string_view piece = rest.substr(taken, kSharedPieceBytes - 1);
-      if (!piece.empty()) Write(stream, std::string(piece), 0);
-      backlog_->bytes -= taken + piece.size();
-      chunk.shared_sent += taken + piece.size();
-      if (chunk.shared_sent < chunk.shared->size()) continue;
-      backlog_->allocated -= kSharedPieceBytes;
-    }
+    if (!Send(stream, chunk)) continue;
+    backlog_->allocated -= chunk.shared.charged_bytes;
     backlog_->chunks.pop_front();
   }
   if (stream.Unwritten() == 0 && backlog_->chunks.empty()) backlog_.reset();

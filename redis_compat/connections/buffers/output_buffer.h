@@ -5,6 +5,7 @@
 #include <list>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "redis_compat/config/settings.h"
@@ -62,11 +63,17 @@ class OutputBuffer {
     holds_.push_back({offset, level, sequence});
   }
 
-  /// The memory charged to this buffer for each AppendShared.
+  /// The memory that sending shared bytes takes at most.
   static constexpr size_t kSharedPieceBytes = 4096;
-  /// Appends a message without copying it. Earlier offsets become invalid.
-  ///   precondition  !awaits_replicas()
-  void AppendShared(std::shared_ptr<const std::string> message);
+  /// Output that is not copied: `bytes`, which `owner` keeps alive, and then the literal `end`.
+  struct Shared {
+    std::shared_ptr<const void> owner{};
+    std::string_view bytes{};
+    std::string_view end{};
+    size_t charged_bytes = kSharedPieceBytes;  // what it adds to allocated_bytes()
+  };
+  /// Earlier offsets become invalid. Precondition: !awaits_replicas().
+  void AppendShared(Shared shared);
 
   /// Holds a reply, and the output after it, until CheckAcks releases it.
   void HoldForReplicas(ReplicaHold hold);
@@ -122,11 +129,11 @@ class OutputBuffer {
 
   struct Chunk {
     std::string text{};
-    std::shared_ptr<const std::string> shared{};  // follows the text; may be nullptr
-    size_t shared_sent = 0;
-    std::vector<Hold> holds{};  // each holds the whole chunk
+    Shared shared{.charged_bytes = 0};  // its unsent part, which follows the text
+    std::vector<Hold> holds{};          // each holds the whole chunk
   };
   void Enqueue(Chunk chunk);
+  [[nodiscard]] bool Send(Stream& stream, Chunk& chunk);
 
   // A slow reader's output is queued in chunks. A single string would be copied as it grows, and
   // freed only after all of it was sent.

@@ -19,15 +19,12 @@ Result<void> Keys(CommandContext& ctx, Args args, Reply& reply) {
   const bool all = args[1] == "*";
   size_t count = 0;
   const size_t place = reply.DeferArray();
-  uint64_t cursor = 0;
-  do {
-    cursor = ctx.keys.Scan(ctx.db(), cursor, ctx.now, [&](const Entry& entry) {
-      if (!all && !pattern.Matches(entry.key())) return;
-      if (!IsListed(ctx, args, entry.key())) return;
-      static_cast<void>(reply.Bulk(entry.key()));
-      ++count;
-    });
-  } while (cursor != 0);
+  ctx.keys.ForEach(ctx.db(), ctx.now, [&](const Entry& entry) {
+    if (!all && !pattern.Matches(entry.key())) return;
+    if (!IsListed(ctx, args, entry.key())) return;
+    static_cast<void>(reply.Bulk(entry.key()));
+    ++count;
+  });
   reply.SettleArray(place, count);
   return {};
 }

@@ -3,6 +3,7 @@
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/key_args.h"
 #include "redis_compat/modules/data/set_options.h"
@@ -17,10 +18,32 @@
 namespace cloakroom {
 namespace {
 
+/// Makes `bytes` of a stored string the whole reply. A long one is not copied, unless the reply is
+/// part of another, is too large for the client, or would hold a much larger value in memory.
+Result<void> ReplyStored(CommandContext& ctx, const Entry& entry, std::string_view bytes,
+                         Reply& reply) {
+  if (!entry.is_shared()) [[likely]]
+    return reply.Bulk(bytes);
+  constexpr size_t kFrameBytesMax = 16;
+  const ClientState& client = ctx.client;
+  const bool is_whole =
+      client.connection != nullptr && !client.origin.is_script && !client.multi.in_exec;
+  if (!is_whole || reply.place() + bytes.size() + kFrameBytesMax > reply.bytes_max() ||
+      bytes.size() < entry.value_size() / 2)
+    return reply.Bulk(bytes);
+  ctx.executor.stored_reply().value = SharedBytes::Of(*entry.shared(), bytes);
+  return {};
+}
+
+/// Makes the value of `entry`, or nil, the whole reply.
+Result<void> ReplyStored(CommandContext& ctx, const Entry* entry, Reply& reply) {
+  return entry == nullptr ? reply.Null() : ReplyStored(ctx, *entry, entry->value(), reply);
+}
+
 /// GET key -> the value, or nil.
 Result<void> Get(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ctx.FindForRead(ctx.Ref(args[1]), ValueType::kString));
-  return entry == nullptr ? reply.Null() : reply.Bulk(entry->value());
+  return ReplyStored(ctx, entry, reply);
 }
 
 /// Emits the keyspace events for a SET that skipped the key lookup.
@@ -52,7 +75,7 @@ Result<void> SetWithOptions(CommandContext& ctx, Args args, Reply& reply) {
   const Entry* entry = nullptr;
   if (options.get) {
     TRY(entry, ctx.FindForRead(key, ValueType::kString));
-    TRY_VOID(entry == nullptr ? reply.Null() : reply.Bulk(entry->value()));
+    TRY_VOID(ReplyStored(ctx, entry, reply));
   } else if (look) {
     entry = ctx.FindForWrite(key);
   } else {
@@ -119,7 +142,7 @@ Result<void> GetSet(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForRead(key, ValueType::kString));
   ctx.batch.PutString(ctx.db(), key, args[2], kNoDeadline);
-  TRY_VOID(entry == nullptr ? reply.Null() : reply.Bulk(entry->value()));
+  TRY_VOID(ReplyStored(ctx, entry, reply));
   ctx.NotifyWrite(EventClass::kString, "set", key, entry);
   return {};
 }
@@ -130,7 +153,7 @@ Result<void> GetDel(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ctx.FindForRead(key, ValueType::kString));
   if (entry == nullptr) return reply.Null();
   ctx.batch.Delete(ctx.db(), key);
-  TRY_VOID(reply.Bulk(entry->value()));
+  TRY_VOID(ReplyStored(ctx, entry, reply));
   ctx.Notify(EventClass::kGeneric, "del", key.bytes);
   return {};
 }
@@ -141,7 +164,7 @@ Result<void> GetEx(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForRead(key, ValueType::kString));
   if (entry == nullptr) return reply.Null();
-  TRY_VOID(reply.Bulk(entry->value()));
+  TRY_VOID(ReplyStored(ctx, entry, reply));
   const LocatedKey found{ctx.db(), key, entry};
   if (options.persist) {
     if (PersistKey(found, ctx.batch)) ctx.Notify(EventClass::kGeneric, "persist", key.bytes);
@@ -238,7 +261,7 @@ Result<void> GetRange(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t last, args.Integer(3));
   TRY(const Entry* entry, ctx.FindForRead(ctx.Ref(args[1]), ValueType::kString));
   if (entry == nullptr) return reply.Bulk({});
-  return reply.Bulk(StringRange(entry->value(), first, last));
+  return ReplyStored(ctx, *entry, StringRange(entry->value(), first, last), reply);
 }
 
 /// STRLEN key -> the number of bytes, 0 if there is none.

@@ -148,6 +148,9 @@ inline size_t Glob::ClassOf(uint32_t code) const {
 
 template <typename Char>
 bool Glob::StartsWith(std::basic_string_view<Char> text, const Part& part) const {
+  if (part.is_literal)
+    return std::equal(literals_.data() + part.begin, literals_.data() + part.end, text.data(),
+                      [](char32_t wanted, Char found) { return wanted == CodeOf(found); });
   for (size_t element = part.begin; element < part.end; ++element) {
     const uint64_t mask =
         masks_[ClassOf(CodeOf(text[element - part.begin])) * words_ + element / 64];

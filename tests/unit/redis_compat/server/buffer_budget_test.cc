@@ -135,7 +135,7 @@ TEST_F(BufferBudgetTest, SharedMessageIsNotSentBeforeTheLogIsSynced) {
   StringPool pool;
   OutputBuffer output;
   output.HoldFrom(0, AckLevel::kDisk, 1);
-  output.AppendShared(std::make_shared<std::string>("message"));
+  output.AppendShared({.bytes = "message"});
   output.Writer(pool) += " next";
   EXPECT_EQ(output.Flush(stream, pool, [](AckLevel, uint64_t) { return false; }), 0U);
   EXPECT_TRUE(output.held());
