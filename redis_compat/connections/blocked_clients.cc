@@ -84,6 +84,12 @@ void BlockedClients::Suspend(Connection& connection, const Command* command, Arg
   if (client.wait.pop_stage() == Wait::Pop::kNone && command != nullptr &&
       MayBlock(*command->spec, args) && !client.multi.is_open)
     client.wait.pop().stage = Wait::Pop::kNotRun;
+  // A client that has disconnected must not hold its connection for replicas that never come. It
+  // may have closed only its own side, so it still gets a short wait and a reply.
+  constexpr TimeMs kGoneWaitMs = 1000;
+  const auto* const event = std::get_if<await::Event>(&client.wait.reason);
+  if (connection.peer_ended && event != nullptr && *event == await::Event::kAcknowledged)
+    client.wait.until_ms = std::min(client.wait.until_ms, shard_.steady() + kGoneWaitMs);
   const bool on_keys = client.wait.pop_stage() == Wait::Pop::kOnKeys && queue == Queue::kSuspended;
   if (queue == Queue::kSuspended)
     suspended_.Suspend(connection);

@@ -277,17 +277,24 @@ size_t Clients::UnsentBytes() const {
 size_t Clients::CountWaiting() const {
   using Queue = Connection::Queue;
   size_t count = 0;
-  // A blocked client is never idle, and most other clients are.
+  const auto add = [&count](const Connection& connection) {
+    const ClientState& client = connection.client;
+    // A client that this node forwards to itself has two connections.
+    if (client.is_blocked()
+            ? !client.origin.is_loopback
+            : connection.queue == Queue::kSuspended && client.wait.capacity() == nullptr)
+      ++count;
+  };
+  // Most clients are idle. An idle client waits only if its blocking command was forwarded.
+  if (iteration_.forwards()) {
+    for (const auto& [id, connection] : connections_) add(*connection);
+    return count;
+  }
   for (const Queue queue :
        {Queue::kFresh, Queue::kBacklog, Queue::kExhausted, Queue::kSuspended, Queue::kForwarding}) {
     for (const Connection* each = iteration_.queues().First(queue); each != nullptr;
-         each = each->next_in_queue) {
-      const ClientState& client = each->client;
-      // A client that this node forwards to itself has two connections.
-      if (client.is_blocked() ? !client.origin.is_loopback
-                              : queue == Queue::kSuspended && client.wait.capacity() == nullptr)
-        ++count;
-    }
+         each = each->next_in_queue)
+      add(*each);
   }
   return count;
 }

@@ -64,6 +64,12 @@ bool WaitsForLog(const Shard& shard) {
   return shard.durability().Congested() && !shard.following();
 }
 
+/// The clients' share of maxmemory. A long string counts once, however many replies refer to it.
+size_t CountedBytes(const ClientMemory& memory) {
+  const size_t bytes = memory.counted_bytes();
+  return bytes == 0 ? 0 : bytes - std::min(bytes, memory.budget().RepeatedBytes());
+}
+
 }  // namespace
 
 Iteration::Iteration(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler,
@@ -585,8 +591,10 @@ void Iteration::Readable(Connection& connection, size_t new_bytes) {
   } else if (connection.peer_ended && connection.client.wait.pop_stage() != Wait::Pop::kNone)
       [[unlikely]] {
     blocked_.CloseGone(connection);
-  } else if (connection.client.origin.is_forwarded && connection.client.is_blocked()) [[unlikely]] {
-    // New input cancels a forwarded blocking command. See BlockedClients::Suspend().
+  } else if ((connection.client.origin.is_forwarded && connection.client.is_blocked()) ||
+             (connection.peer_ended && connection.queue == Queue::kSuspended)) [[unlikely]] {
+    // New input cancels a forwarded blocking command, and a disconnect shortens a WAIT. See
+    // BlockedClients::Suspend().
     waiters_.Wake(connection);
   } else if (connection.queue == Queue::kIdle) {
     connection.taken = 0;
@@ -627,12 +635,13 @@ void Iteration::EmptyArena() {
 
 void Iteration::ReportMemory() {
   if (dispatcher_.shard().budget().limited())
-    dispatcher_.shard().SetOutsideBytes(outside_bytes_ + client_memory_.counted_bytes());
+    dispatcher_.shard().SetOutsideBytes(outside_bytes_ + CountedBytes(client_memory_));
 }
 
 void Iteration::SetOutsideBytes(size_t bytes) {
-  outside_bytes_ = bytes - std::min(bytes, client_memory_.counted_bytes());
-  dispatcher_.shard().SetOutsideBytes(outside_bytes_ + client_memory_.counted_bytes());
+  const size_t of_clients = CountedBytes(client_memory_);
+  outside_bytes_ = bytes - std::min(bytes, of_clients);
+  dispatcher_.shard().SetOutsideBytes(outside_bytes_ + of_clients);
 }
 
 void Iteration::DestroyClosed() {
