@@ -9,6 +9,7 @@ const { CloakroomStore, DropInStore, Users } = require('cloakroom-session');
 const { Sessions } = require('cloakroom-session/core');
 const { FaultProxy, refuse } = require('./proxy');
 const { CLIENTS, connect, freePort } = require('./server');
+const { login, put, read, site } = require('./site');
 
 const ID = 'SECRET-of-a-live-session-0123456789';
 const TOO_OLD = /^(ERR|PARTIAL) .*\. This needs Cloakroom 0\.7\.0 or later on all nodes$/;
@@ -48,6 +49,23 @@ for (const kind of Object.keys(CLIENTS)) {
       proxy.spoil(name, refuse(reply));
       await assertFails(store.get(ID), message);
     }
+  });
+}
+
+for (const Store of [CloakroomStore, DropInStore]) {
+  test(`a page whose res.end throws does not hang with ${Store.name}`, async (t) => {
+    const { after } = await site(t, { Store, express: 'express-4' });
+    const browser = await after(login('ana'));
+    for (const before of [read, put({ cart: 1 })]) {
+      const response = await browser.open((req, res) => {
+        before(req);
+        res.statusCode = undefined;
+      });
+      assert.equal(response.status, 500);
+    }
+    await assert.rejects(browser.run((req, res) => {
+      res.statusMessage = 'two\nlines';
+    }), /fetch failed/);
   });
 }
 

@@ -2,7 +2,7 @@
 // This module saves a login first. Every other response is left to express-session.
 'use strict';
 const { callUser } = require('../core/users');
-const { override, replaceWithError, seal } = require('../express/response');
+const { hasValidStatus, override, replaceWithError, seal } = require('../express/response');
 
 const SAVES_FIRST = Symbol('saves a login before the response');
 
@@ -18,10 +18,10 @@ function userIn(session, findUser) {
 /**
  * Whether the store may answer express-session's `res.end` synchronously. The response then takes
  * one write instead of two. Without a length, it would also get other headers than with any store
- * that answers later.
+ * that answers later. With an invalid status, only a later answer lets the error handler respond.
  * @param {any} res
  */
-const mayEndAtOnce = (res) => Boolean(res?.hasHeader?.('content-length'));
+const mayEndAtOnce = (res) => Boolean(res?.hasHeader?.('content-length')) && hasValidStatus(res);
 
 /** @param {() => void} callback */
 const callAtOnce = (callback) => callback();

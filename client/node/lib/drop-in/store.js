@@ -14,6 +14,7 @@ const { RESERVED_KEYS, withExpiry } = require('../express/data');
 const {
   hasStayedPassive, isMarked, markPassive, rememberExpiry, seemsPassive, unmark,
 } = require('../express/passive');
+const { endOrDestroy } = require('../express/response');
 const { DISK_FULL, record, text, unless } = require('../link');
 const { adopt, completeMeta } = require('./earlier-logins');
 const { checkFastifySession } = require('./fastify-session');
@@ -160,7 +161,7 @@ class DropInStore extends Store {
     const id = String(sid);
     const ordinary = this.#ordinaryOf(id, session);
     if (ordinary && !ordinary.needsTouch() && mayEndAtOnce(session.req.res)) {
-      callback?.(null, null);
+      endOrDestroy(session.req.res, () => callback?.(null, null));
       return Promise.resolve(null);
     }
     const request = this.#tracker.requestOf(session);

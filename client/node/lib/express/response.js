@@ -93,6 +93,34 @@ function replaceWithError(res, error, next) {
   else res.end();
 }
 
+/** @param {any} res */
+const hasValidStatus = (res) => res.statusCode >= 100 && res.statusCode <= 999;
+
+/**
+ * Throws Node's error for an invalid status, as from `res.status(error.status)`, before
+ * express-session's `res.end` would. That ignores all later calls, also the error page's.
+ * @param {any} res
+ */
+function checkStatus(res) {
+  if (hasValidStatus(res) || res.headersSent) return;
+  const error = new RangeError(`Invalid status code: ${res.statusCode}`);
+  throw Object.assign(error, { code: 'ERR_HTTP_INVALID_STATUS_CODE' });
+}
+
+/**
+ * Runs the part of express-session's `res.end` that sends the response. If that throws, nothing can
+ * end the response any more, so the browser must not be left waiting.
+ * @template T @param {any} res @param {() => T} end
+ */
+function endOrDestroy(res, end) {
+  try {
+    return end();
+  } catch (error) {
+    res.destroy();
+    throw error;
+  }
+}
+
 /** The response that can carry a cookie. Plain Node servers do not set `req.res`.
  * @param {any} req */
 function responseOf(req) {
@@ -117,10 +145,12 @@ function saveBeforeSending(req, res, exchange) {
   res.end = (/** @type {unknown[]} */ ...args) => {
     if (phase === 'waiting') return res;
     if (phase === 'ended') return end.apply(res, args);
+    checkStatus(res);
     const saving = exchange.finish();
     const send = () => {
       phase = 'ended';
-      return exchange.sendEnd({ hasSaved: Boolean(saving) }, () => end.apply(res, args));
+      return endOrDestroy(res, () => (
+        exchange.sendEnd({ hasSaved: Boolean(saving) }, () => end.apply(res, args))));
     };
     if (!saving) return send();
     const isErrorPage = phase === 'failed';
@@ -136,12 +166,14 @@ function saveBeforeSending(req, res, exchange) {
     saving.finally(unseal)
       .then(send, sendIfErrorPage)
       .catch((error) => {
-        if (phase === 'ended') res.destroy(); // express-session does not end a response twice.
-        else phase = 'failed';
+        if (phase !== 'ended') phase = 'failed';
         replaceWithError(res, error, next);
       });
     return res;
   };
 }
 
-module.exports = { canSetCookie, override, replaceWithError, responseOf, saveBeforeSending, seal };
+module.exports = {
+  canSetCookie, endOrDestroy, hasValidStatus, override, replaceWithError, responseOf,
+  saveBeforeSending, seal,
+};
