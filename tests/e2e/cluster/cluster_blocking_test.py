@@ -9,6 +9,7 @@ from commands import blocking_test
 from commands.blocking_test import send, texts
 from moving_slots import MovesCase
 from on_disk import wait_for
+from replicas import info
 from resp import Connection
 from slow import slow
 
@@ -27,6 +28,13 @@ class ForwardedTest(blocking_test.BlockingTest):
         cls.addClassCleanup(owner.doCleanups)
         cls.executor, cls.front = (
             node.server for node in owner.form(2, *blocking_test.allow_crowd()))
+
+    def test_info_counts_a_blocked_client_at_the_node_that_forwards_for_it(self) -> None:
+        observer, waiter = self.connect(self.front), self.waiter("BLPOP k 0")
+        self.assertEqual(info(observer, "clients")["blocked_clients"], "1")
+        self.do("RPUSH k a")
+        waiter.read()
+        self.assertEqual(info(observer, "clients")["blocked_clients"], "0")
 
 
 class WaitingTest(MovesCase):

@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """What was acknowledged survives kill -9; images, backups and tools, with real processes."""
 
+import contextlib
 import os
 import pathlib
 import random
 import signal
+import socket
 import tempfile
 import threading
 import time
@@ -26,6 +28,17 @@ class WaitAofTest(InFolder):
             client.call("SET", "k", "v")
             self.assertEqual(client.call("WAITAOF", 1, 0, 0), [1, 0])
             client.close()
+
+    def test_a_wait_without_a_timeout_ends_after_its_client_has_closed_the_connection(self):
+        with servers.cloakroom() as server, contextlib.closing(server.connect()) as observer:
+            for is_waiting in (False, True):
+                with contextlib.closing(server.connect()) as client:
+                    client.send_bytes(encode(("WAIT", 1, 0)) + encode(("PING",)))
+                    if is_waiting:
+                        wait_for(lambda: b"blocked_clients:1" in observer.call("INFO", "clients"))
+                    client.socket.shutdown(socket.SHUT_WR)
+                    self.assertEqual([client.read(), client.read()], [0, b"PONG"])
+                    self.assertRaises(EOFError, client.read)
 
 
 @slow

@@ -406,6 +406,17 @@ class Limits(unittest.TestCase):
         for client in lazy:
             client.close()
 
+    def test_a_long_string_counts_once_towards_maxmemory_however_many_clients_read_it(self):
+        self.client.call("CONFIG", "SET", "maxmemory", "100mb", "maxmemory-clients", "1gb")
+        self.client.call("SET", "large", random.Random(1).randbytes(16 * MIB))
+        for _ in range(10):
+            reader = self.server.connect()
+            self.addCleanup(reader.close)
+            reader.send("GET", "large")
+            self.assertEqual(reader.socket.recv(1), b"$")
+        self.assertEqual(self.client.call("SET", "small", "x"), b"OK")
+        self.assertLess(self.info("used_memory"), 50 * MIB)
+
     def test_purge_gives_memory_back(self):
         self.fill(200_000, 200)
         full = self.resident_bytes()
