@@ -57,11 +57,10 @@ for (const Store of [CloakroomStore, DropInStore]) {
     const { after } = await site(t, { Store, express: 'express-4' });
     const browser = await after(login('ana'));
     for (const before of [read, put({ cart: 1 })]) {
-      const response = await browser.open((req, res) => {
+      assert.equal(await browser.run((req, res) => {
         before(req);
         res.statusCode = undefined;
-      });
-      assert.equal(response.status, 500);
+      }), 'ERR_HTTP_INVALID_STATUS_CODE');
     }
     await assert.rejects(browser.run((req, res) => {
       res.statusMessage = 'two\nlines';

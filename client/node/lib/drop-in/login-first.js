@@ -1,8 +1,8 @@
 // express-session sends the status before it saves, so a refused login would look like a success.
-// This module saves a login first. Every other response is left to express-session.
+// This module saves a login first. Every other valid response is left to express-session.
 'use strict';
 const { callUser } = require('../core/users');
-const { hasValidStatus, override, replaceWithError, seal } = require('../express/response');
+const { checkStatus, override, replaceWithError, seal } = require('../express/response');
 
 const SAVES_FIRST = Symbol('saves a login before the response');
 
@@ -18,10 +18,10 @@ function userIn(session, findUser) {
 /**
  * Whether the store may answer express-session's `res.end` synchronously. The response then takes
  * one write instead of two. Without a length, it would also get other headers than with any store
- * that answers later. With an invalid status, only a later answer lets the error handler respond.
+ * that answers later.
  * @param {any} res
  */
-const mayEndAtOnce = (res) => Boolean(res?.hasHeader?.('content-length')) && hasValidStatus(res);
+const mayEndAtOnce = (res) => Boolean(res?.hasHeader?.('content-length'));
 
 /** @param {() => void} callback */
 const callAtOnce = (callback) => callback();
@@ -58,6 +58,7 @@ function saveLoginFirst(req, findUser, requestState) {
   let phase = 'open';
   res.end = (/** @type {unknown[]} */ ...args) => {
     if (phase === 'waiting') return res;
+    checkStatus(res);
     if (phase === 'saved' || res.headersSent || !hasUnsavedLogin()) return end.apply(res, args);
     const { next, session } = req;
     const unseal = seal(res);

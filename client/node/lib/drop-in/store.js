@@ -44,6 +44,8 @@ try {
   if (/** @type {any} */ (error).code !== 'MODULE_NOT_FOUND') throw error;
 }
 
+const nobody = () => undefined;
+
 const endedOrReplaced = () => (
   Object.assign(new Error('the session has ended or was replaced'), { code: 'ENOENT' }));
 
@@ -281,8 +283,7 @@ class DropInStore extends Store {
 
   /** @param {any} req */
   #saveLoginFirst(req) {
-    const { user } = this.#options;
-    if (user) saveLoginFirst(req, user, () => this.#tracker.revoker(req));
+    saveLoginFirst(req, this.#options.user ?? nobody, () => this.#tracker.revoker(req));
   }
 
   /** @param {Read} read @param {any} res @param {Parameters<typeof keepAlive>[3]} options */

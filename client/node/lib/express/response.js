@@ -93,16 +93,13 @@ function replaceWithError(res, error, next) {
   else res.end();
 }
 
-/** @param {any} res */
-const hasValidStatus = (res) => res.statusCode >= 100 && res.statusCode <= 999;
-
 /**
  * Throws Node's error for an invalid status, as from `res.status(error.status)`, before
  * express-session's `res.end` would. That ignores all later calls, also the error page's.
  * @param {any} res
  */
 function checkStatus(res) {
-  if (hasValidStatus(res) || res.headersSent) return;
+  if ((res.statusCode >= 100 && res.statusCode <= 999) || res.headersSent) return;
   const error = new RangeError(`Invalid status code: ${res.statusCode}`);
   throw Object.assign(error, { code: 'ERR_HTTP_INVALID_STATUS_CODE' });
 }
@@ -174,6 +171,6 @@ function saveBeforeSending(req, res, exchange) {
 }
 
 module.exports = {
-  canSetCookie, endOrDestroy, hasValidStatus, override, replaceWithError, responseOf,
+  canSetCookie, checkStatus, endOrDestroy, override, replaceWithError, responseOf,
   saveBeforeSending, seal,
 };
