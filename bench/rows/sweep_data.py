@@ -109,7 +109,8 @@ class Data:
     def commands(self, line: Line, constants: dict[str, Words], repeat: int,
                  copies: int) -> list[Words]:
         number, new = repeat // copies % self.size, next(NEW_NUMBERS)
-        slots = constants | {
+        slots: dict[str, Words] = {
+            **constants,
             "number": [number], "id": [number + 1], "member": [self.members[number]],
             "key": [f"key:{number}"], "new": [f"new{repeat}"], "out": [f"out:{repeat}"],
             "new_script": [f"return {new}"]}

@@ -23,8 +23,9 @@ using BitLanes = uint64_t __attribute__((vector_size(32)));
 }
 
 [[gnu::always_inline]] inline uint64_t CountLanes(const BitLanes& lanes) {
-  return static_cast<uint64_t>(std::popcount(lanes[0]) + std::popcount(lanes[1]) +
-                               std::popcount(lanes[2]) + std::popcount(lanes[3]));
+  const int count = std::popcount(lanes[0]) + std::popcount(lanes[1]) + std::popcount(lanes[2]) +
+                    std::popcount(lanes[3]);
+  return static_cast<uint64_t>(count);
 }
 
 /// Sums eight vectors at a time in each bit position, and counts only the carries (Harley and
