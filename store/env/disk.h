@@ -8,6 +8,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "store/base/result.h"
@@ -30,16 +31,33 @@ class DiskFile {
  public:
   using Done = std::function<void(Result<void> result)>;
   using WriteDone = std::function<void(Result<void> result, std::string bytes)>;
+  using Parts = std::vector<std::string>;
+  using PartsDone = std::function<void(Result<void> result, Parts parts)>;
   using ReadDone = std::function<void(Result<std::string> bytes)>;
 
   enum class Then : uint8_t { kNothing, kSync };
   enum class Fill : uint8_t { kNothing, kZeros };
 
+  [[nodiscard]] static size_t SizeOf(const Parts& parts) {
+    size_t size_bytes = 0;
+    for (const std::string& part : parts) size_bytes += part.size();
+    return size_bytes;
+  }
+
   // Asynchronous operations, for use while serving.
 
-  /// Writes `bytes` at `offset`, then syncs if `then` is kSync. A failed write may be partial.
-  /// `done` gets the buffer back for reuse.
-  virtual void Write(uint64_t offset, std::string bytes, Then then, WriteDone done) = 0;
+  /// Writes `parts` one after the other from `offset`, then syncs if `then` is kSync. A failed
+  /// write may be partial. `done` gets the buffers back for reuse.
+  virtual void WriteParts(uint64_t offset, Parts parts, Then then, PartsDone done) = 0;
+  /// WriteParts with a single part.
+  void Write(uint64_t offset, std::string bytes, Then then, WriteDone done) {
+    Parts parts;
+    parts.push_back(std::move(bytes));
+    WriteParts(offset, std::move(parts), then,
+               [done = std::move(done)](Result<void> result, Parts back) {
+                 done(std::move(result), std::move(back[0]));
+               });
+  }
   /// Reads `size_bytes` at `offset`. The result is shorter only at the end of the file.
   virtual void Read(uint64_t offset, size_t size_bytes, ReadDone done) = 0;
   /// Syncs the file's contents and size, but not its directory entry. On success, all operations

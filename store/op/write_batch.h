@@ -137,6 +137,8 @@ class WriteBatch {
     required_ = AckLevel::kMemory;
   }
   [[nodiscard]] const std::string& bytes() const { return bytes_; }
+  /// The string that holds bytes(), which the log may take when the batch is committed.
+  [[nodiscard]] std::string* owner() { return &bytes_; }
   /// An upper bound on the bytes that the ops write or move: the batch itself, zero-filled gaps,
   /// and strings that are reallocated. Copies and hash field timers have unknown size and count as
   /// huge.

@@ -102,17 +102,18 @@ RecordHeader Shard::NextHeader() const {
           .time_ms = time_held_ ? log_.last_time() : clock_.now()};
 }
 
-inline void Shard::Write(const RecordHeader& header, std::string_view ops) {
+inline void Shard::Write(const RecordHeader& header, std::string_view ops, std::string* owner) {
   log_.Append(header, ops);
-  if (GroupCommit* const journal = durability_.journal()) journal->Append(header, ops);
+  if (GroupCommit* const journal = durability_.journal()) journal->Append(header, ops, owner);
   if (!ops.empty()) last_change_ = header.sequence;
 }
 
-/// This function is the only place where a primary creates log records.
-inline void Shard::Append(const RecordHeader& header, std::string_view ops) {
+/// This function is the only place where a primary creates log records. For `owner`, see
+/// GroupCommit::Append.
+inline void Shard::Append(const RecordHeader& header, std::string_view ops, std::string* owner) {
   if (header.sequence == 1) [[unlikely]]
     return Write(header, Beginning().append(ops));
-  Write(header, ops);
+  Write(header, ops, owner);
 }
 
 /// Returns the ops to prepend to the first record, so that replaying the whole log starts with the
@@ -133,11 +134,12 @@ uint64_t Shard::Commit(WriteBatch& batch) {
       ChangesSessions(keys_.sessions(), batch.bytes(), header.time_ms)) [[unlikely]]
     replica_acks_.set_session_change(header.sequence);
   changes_ += std::max<size_t>(batch.positions().size(), 1);
+  const std::string_view ops = batch.bytes();
   if (open_)
-    open_ops_.append(batch.bytes());
+    open_ops_.append(ops);
   else
-    Append(header, batch.bytes());
-  keys_.Apply(header, batch.bytes(), batch.positions());
+    Append(header, ops, batch.owner());
+  keys_.Apply(header, ops, batch.positions());
   batch.Clear();
   return header.sequence;
 }
@@ -163,7 +165,7 @@ void Shard::CloseRecord() {
   CHECK(open_);
   open_ = false;
   if (open_ops_.empty()) return;
-  Append(NextHeader(), open_ops_);
+  Append(NextHeader(), open_ops_, &open_ops_);
   ClearBuffer(open_ops_, kKeepBytesMax);
 }
 

@@ -222,9 +222,9 @@ class Shard {
 
  private:
   [[nodiscard]] RecordHeader NextHeader() const;
-  void Append(const RecordHeader& header, std::string_view ops);
+  void Append(const RecordHeader& header, std::string_view ops, std::string* owner = nullptr);
   [[nodiscard]] std::string Beginning() const;
-  void Write(const RecordHeader& header, std::string_view ops);
+  void Write(const RecordHeader& header, std::string_view ops, std::string* owner = nullptr);
   [[nodiscard]] Evictor::Outcome EvictFor(MemoryLimit limit, size_t bytes);
   [[nodiscard]] Evictor::Outcome RunEvictor(MemoryLimit limit, size_t bytes);
   void OffsetGrowth();

@@ -14,8 +14,9 @@ namespace cloakroom {
 namespace {
 
 // A write into the kernel's cache takes microseconds, unless it is large or the disk is in trouble.
-constexpr size_t kQuickWriteBytesMax = size_t{64} << 10;
-constexpr uint64_t kQuickWriteNsMax = 200'000;
+constexpr size_t kWriteUnitBytes = size_t{64} << 10;
+constexpr size_t kQuickWriteUnitsMax = 2;
+constexpr uint64_t kQuickUnitNsMax = 200'000;
 
 Result<void> Allocate(int fd, uint64_t begin, uint64_t end, const std::string& path) {
   while (begin < end &&
@@ -52,24 +53,27 @@ Result<uint64_t> FreeBytesOf(const struct statvfs& status) {
 // Errors from close are ignored, because all important data has already been synced.
 UvFile::~UvFile() { close(fd_); }
 
-void UvFile::Write(uint64_t offset, std::string bytes, Then then, WriteDone done) {
+void UvFile::WriteParts(uint64_t offset, Parts parts, Then then, PartsDone done) {
   struct Outcome {
     Result<void> result;
-    std::string bytes;
+    Parts parts;
   };
-  const bool is_quick =
-      then == Then::kNothing && bytes.size() <= kQuickWriteBytesMax && wrote_quickly_;
+  const size_t units = 1 + SizeOf(parts) / kWriteUnitBytes;
+  const bool is_quick = then == Then::kNothing && units <= kQuickWriteUnitsMax && wrote_quickly_;
   SubmitJob(
       loop_, *this,
-      [this, offset, then, bytes = std::move(bytes)]() mutable -> Outcome {
+      [this, offset, then, units, parts = std::move(parts)]() mutable -> Outcome {
         const uint64_t began_ns = uv_hrtime();
-        Result<void> result = WriteNow(offset, bytes);
-        wrote_quickly_ = uv_hrtime() - began_ns <= kQuickWriteNsMax;
+        Result<void> result;
+        for (size_t i = 0; result && i < parts.size(); offset += parts[i++].size())
+          result = WriteNow(offset, parts[i]);
+        wrote_quickly_ =
+            uv_hrtime() - began_ns <= std::min(units, kQuickWriteUnitsMax) * kQuickUnitNsMax;
         if (result && then == Then::kSync) result = SyncNow();
-        return {std::move(result), std::move(bytes)};
+        return {std::move(result), std::move(parts)};
       },
       [done = std::move(done)](Outcome outcome) {
-        done(std::move(outcome.result), std::move(outcome.bytes));
+        done(std::move(outcome.result), std::move(outcome.parts));
       },
       is_quick ? UvLoop::Length::kMicroseconds : UvLoop::Length::kAny);
 }

@@ -31,7 +31,7 @@ class UvFile final : public DiskFile, public JobOwner {
   UvFile(const UvFile&) = delete;
   UvFile& operator=(const UvFile&) = delete;
 
-  void Write(uint64_t offset, std::string bytes, Then then, WriteDone done) override;
+  void WriteParts(uint64_t offset, Parts parts, Then then, PartsDone done) override;
   void Read(uint64_t offset, size_t size_bytes, ReadDone done) override;
   void Sync(Done done) override;
   void Forget(uint64_t begin, uint64_t end) override;

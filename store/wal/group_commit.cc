@@ -53,7 +53,7 @@ Result<void> GroupCommit::StartNow(const WalEnd& end, uint64_t last) {
   return {};
 }
 
-void GroupCommit::Append(const RecordHeader& header, std::string_view ops) {
+void GroupCommit::Append(const RecordHeader& header, std::string_view ops, std::string* owner) {
   // A cluster may still appoint a stopping node. Its record reaches no level, as after a crash.
   if (is_closed_) return;
   // Invariant: sequence numbers have no gaps or repeats, and timestamps never decrease.
@@ -64,7 +64,7 @@ void GroupCommit::Append(const RecordHeader& header, std::string_view ops) {
   appended_ = header.sequence;
   appended_epoch_ = header.epoch;
   appended_time_ = header.time_ms;
-  AppendWalRecord(pending_, salt_, header, ops);
+  pending_.Append(salt_, header, ops, owner);
 }
 
 void GroupCommit::NeedDisk(uint64_t sequence, SyncFor waiter) {
@@ -147,32 +147,31 @@ void GroupCommit::WriteIfPossible() {
 
 void GroupCommit::WritePending(bool and_sync) {
   if (synced_ > marked_) {
-    AppendWalMarker(pending_, salt_, synced_);
+    pending_.AppendMarker(salt_, synced_);
     marked_ = synced_;
   }
   batch_bytes_ = pending_.size();
-  batch_memory_ = pending_.capacity();
+  batch_memory_ = pending_.memory_bytes();
   batch_last_ = appended_;
-  std::string batch = std::exchange(pending_, std::move(spare_));
-  spare_ = std::string();
+  WalBuffer::Parts batch = pending_.Take(std::exchange(spare_, {}));
   write_began_us_ = clock_.MonotonicUs();
   if (and_sync) {
     syncing_ = true;
     sync_began_us_ = write_began_us_;
   }
   writer_.Write(std::move(batch), and_sync ? DiskFile::Then::kSync : DiskFile::Then::kNothing,
-                [this, and_sync](Result<void> result, std::string bytes) {
-                  Written(std::move(result), std::move(bytes), and_sync);
+                [this, and_sync](Result<void> result, WalBuffer::Parts parts) {
+                  Written(std::move(result), std::move(parts), and_sync);
                 });
 }
 
-void GroupCommit::Written(Result<void> result, std::string bytes, bool and_sync) {
+void GroupCommit::Written(Result<void> result, WalBuffer::Parts parts, bool and_sync) {
   if (and_sync) EndSync();
   if (!result) {
     if (result.error().code == Code::kSyncFailed) return Fail(std::move(result).error());
     // The records of a failed write are not acknowledged yet. They are rewritten at the same offset
     // once the disk recovers, and no new records are accepted until then.
-    failed_ = std::move(bytes);
+    failed_ = std::move(parts);
     write_error_ = result.error().code;
     Refuse(std::move(result).error().message);
     StopIfDone();
@@ -183,11 +182,10 @@ void GroupCommit::Written(Result<void> result, std::string bytes, bool and_sync)
   batch_bytes_ = 0;
   batch_memory_ = 0;
   if (and_sync) synced_ = written_;
-  const size_t most = std::clamp(bytes.size() * kUsedPartMin, kKeepBytesMin, kKeptCapacityMax);
-  if (bytes.capacity() <= most) {
-    bytes.clear();
-    spare_ = std::move(bytes);
-  }
+  const size_t most = std::clamp(parts[0].size() * kUsedPartMin, kKeepBytesMin, kKeptCapacityMax);
+  parts[0].clear();
+  parts.resize(parts[0].capacity() <= most ? 1 : 0);
+  spare_ = std::move(parts);
   if (!writer_.full()) Accept();
   Advance();
   events_.changed();
@@ -293,9 +291,9 @@ void GroupCommit::Retry() {
   retry_timer_->Start(kRetryMs);
   if (write_error_ && !failed_.empty() && !writer_.busy()) {
     write_began_us_ = clock_.MonotonicUs();
-    writer_.Write(std::exchange(failed_, std::string()), DiskFile::Then::kNothing,
-                  [this](Result<void> result, std::string bytes) {
-                    Written(std::move(result), std::move(bytes), false);
+    writer_.Write(std::exchange(failed_, {}), DiskFile::Then::kNothing,
+                  [this](Result<void> result, WalBuffer::Parts parts) {
+                    Written(std::move(result), std::move(parts), false);
                   });
   }
   Reserve(0);

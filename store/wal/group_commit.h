@@ -15,6 +15,7 @@
 #include "store/op/ack_level.h"
 #include "store/op/log_space.h"
 #include "store/op/op.h"
+#include "store/wal/wal_buffer.h"
 #include "store/wal/wal_writer.h"
 
 namespace cloakroom {
@@ -62,8 +63,10 @@ class GroupCommit {
   [[nodiscard]] Result<void> StartNow(const WalEnd& end, uint64_t last);
 
   /// Adds a record. Copies the ops and computes a checksum. O(size of the ops).
+  ///   owner         nullptr, or the string that holds exactly `ops`. The log takes the memory of a
+  ///                 long one instead of copying it. `ops` stay valid until the iteration ends
   ///   precondition  header.sequence follows that of the previous record
-  void Append(const RecordHeader& header, std::string_view ops);
+  void Append(const RecordHeader& header, std::string_view ops, std::string* owner = nullptr);
   /// Syncs the log up to record `sequence`, regardless of the policy. If a reply is waiting, the
   /// write and the sync run as one job.
   void NeedDisk(uint64_t sequence, SyncFor waiter = SyncFor::kReply);
@@ -113,7 +116,7 @@ class GroupCommit {
   [[nodiscard]] uint64_t PendingBytes() const { return pending_.size() + batch_bytes_; }
   /// Memory used by the write buffers.
   [[nodiscard]] size_t BufferBytes() const {
-    return pending_.capacity() + spare_.capacity() + batch_memory_;
+    return pending_.memory_bytes() + (spare_.empty() ? 0 : spare_[0].capacity()) + batch_memory_;
   }
   /// The monotonic start time of the running sync, if any.
   [[nodiscard]] std::optional<int64_t> SyncingSinceUs() const;
@@ -126,7 +129,7 @@ class GroupCommit {
   void Advance();
   void WriteIfPossible();
   void WritePending(bool and_sync);
-  void Written(Result<void> result, std::string bytes, bool and_sync);
+  void Written(Result<void> result, WalBuffer::Parts parts, bool and_sync);
   void NextSegment();
   void Reserve(uint64_t asked);
   [[nodiscard]] bool JoinsWriteAndSync() const;
@@ -153,9 +156,9 @@ class GroupCommit {
   std::unique_ptr<Timer> retry_timer_;
   bool sync_is_timed_ = false;  // sync_timer_ fires no later than the next sync is due
 
-  std::string pending_;       // frames not yet submitted to the disk
-  std::string spare_;         // the last batch's buffer, kept for reuse
-  std::string failed_;        // a batch that could not be written; comes before `pending_`
+  WalBuffer pending_;         // frames not yet submitted to the disk
+  WalBuffer::Parts spare_;    // the last batch's buffer, kept for reuse
+  WalBuffer::Parts failed_;   // a batch that could not be written; comes before `pending_`
   uint64_t batch_bytes_ = 0;  // size of the batch being written, or of `failed_`
   size_t batch_memory_ = 0;   // capacity of that batch's buffer
   uint64_t batch_last_ = 0;   // the newest record of that batch

@@ -80,13 +80,18 @@ uint32_t WalSalt(const HistoryId& history) {
   return Crc32c(std::string_view(history.data(), history.size()));
 }
 
-void AppendWalRecord(std::string& out, uint32_t salt, const RecordHeader& header,
-                     std::string_view ops) {
+void AppendWalFrame(std::string& out, uint32_t salt, const RecordHeader& header,
+                    std::string_view ops) {
   std::array<char, kWalFrameBytes> head;
   EncodeFrame(head.data(), ops.size(), header);
   const uint32_t sum = Crc32c(std::string_view(head.data(), head.size()).substr(kSizeAt), salt);
   StoreInt(head.data(), Crc32c(ops, sum));
   out.append(head.data(), head.size());
+}
+
+void AppendWalRecord(std::string& out, uint32_t salt, const RecordHeader& header,
+                     std::string_view ops) {
+  AppendWalFrame(out, salt, header, ops);
   out.append(ops);
 }
 

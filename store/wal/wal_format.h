@@ -54,6 +54,9 @@ inline constexpr size_t kWalFrameBytes = 36;  // the size of a frame without its
 /// Appends the frame of a record. O(size of the ops), about one and a half copies.
 void AppendWalRecord(std::string& out, uint32_t salt, const RecordHeader& header,
                      std::string_view ops);
+/// Appends that frame without `ops`, which must follow it in the file.
+void AppendWalFrame(std::string& out, uint32_t salt, const RecordHeader& header,
+                    std::string_view ops);
 /// Appends a marker. Precondition: synced > 0.
 void AppendWalMarker(std::string& out, uint32_t salt, uint64_t synced);
 

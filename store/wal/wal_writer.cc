@@ -90,18 +90,19 @@ Result<void> WalWriter::OpenNewestNow(const WalHeader& header, Disk::Mode mode) 
 
 // Writing records to the log
 
-void WalWriter::Write(std::string batch, DiskFile::Then then, WriteDone done) {
+void WalWriter::Write(DiskFile::Parts batch, DiskFile::Then then, WriteDone done) {
   CHECK(!busy_ && (then == DiskFile::Then::kNothing || OnlyNewestUnsynced()));
   busy_ = true;
   if (InjectBug(Bug::kSkipsSync)) then = DiskFile::Then::kNothing;
-  newest_->Write(offset_, std::move(batch), then,
-                 [this, then, done = std::move(done)](Result<void> result, std::string bytes) {
-                   busy_ = false;
-                   if (result) offset_ += bytes.size();
-                   if (result && then == DiskFile::Then::kSync) RecordSynced(offset_);
-                   allocated_ = std::max(allocated_, offset_);
-                   done(std::move(result), std::move(bytes));
-                 });
+  newest_->WriteParts(
+      offset_, std::move(batch), then,
+      [this, then, done = std::move(done)](Result<void> result, DiskFile::Parts parts) {
+        busy_ = false;
+        if (result) offset_ += DiskFile::SizeOf(parts);
+        if (result && then == DiskFile::Then::kSync) RecordSynced(offset_);
+        allocated_ = std::max(allocated_, offset_);
+        done(std::move(result), std::move(parts));
+      });
 }
 
 bool WalWriter::WantsNextSegment() const {

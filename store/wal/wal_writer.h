@@ -44,7 +44,7 @@ class WalWriter {
     [[nodiscard]] uint64_t AheadBytes() const { return reserve_bytes + SpareBytes(LogUse::kBegun); }
   };
   using Done = DiskFile::Done;
-  using WriteDone = DiskFile::WriteDone;
+  using WriteDone = DiskFile::PartsDone;
 
   /// Calls `space_changed` whenever a reservation succeeds or fails.
   WalWriter(Disk& disk, Options options, std::function<void()> space_changed);
@@ -60,7 +60,7 @@ class WalWriter {
 
   /// Appends `batch`. With kSync, the newest segment is then synced.
   ///   precondition  not busy(); with kSync also OnlyNewestUnsynced(), and no Sync is running
-  void Write(std::string batch, DiskFile::Then then, WriteDone done);
+  void Write(DiskFile::Parts batch, DiskFile::Then then, WriteDone done);
   /// Whether a Write or NextSegment is running.
   [[nodiscard]] bool busy() const { return busy_; }
 

@@ -104,6 +104,19 @@ TYPED_TEST(DiskContract, WhatIsWrittenIsReadBack) {
   EXPECT_EQ(this->Contents("a"), "Jello world");
 }
 
+TYPED_TEST(DiskContract, PartsFollowEachOther) {
+  const DiskFilePtr file = this->Create("a");
+  const DiskFile::Parts parts = {"one ", "", "two"};
+  ASSERT_TRUE(this->Await([&](const DiskFile::Done& done) {
+    file->WriteParts(1, parts, DiskFile::Then::kNothing,
+                     [&parts, done](Result<void> result, const DiskFile::Parts& back) {
+                       EXPECT_EQ(back, parts);
+                       done(std::move(result));
+                     });
+  }));
+  EXPECT_EQ(this->Contents("a"), std::string("\0one two", 8));
+}
+
 TYPED_TEST(DiskContract, AGapReadsAsZeros) {
   const DiskFilePtr file = this->Create("a");
   ASSERT_TRUE(this->Write(*file, 3, "x"));

@@ -16,8 +16,9 @@ Result<size_t> ReadFrom(const SimInode& inode, uint64_t offset, std::span<char> 
 
 }  // namespace
 
-void SimFile::Write(uint64_t offset, std::string bytes, Then then, WriteDone done) {
-  auto shared = std::make_shared<std::string>(std::move(bytes));
+void SimFile::WriteParts(uint64_t offset, Parts parts, Then then, PartsDone done) {
+  auto shared = std::make_shared<std::string>();
+  for (const std::string& each : parts) *shared += each;
   const auto part = [this_disk = &disk_, inode = inode_, path = path_, offset,
                      shared](size_t size) {
     return this_disk->WriteTo(*inode, path, offset, std::string_view(*shared).substr(0, size));
@@ -28,7 +29,8 @@ void SimFile::Write(uint64_t offset, std::string bytes, Then then, WriteDone don
     if (size == shared->size()) std::ignore = part(size);
   };
   const auto end = [this_disk = &disk_, inode = inode_, path = path_, open = open_, offset, shared,
-                    part, writable = writable_, is_bulk = is_bulk_, then, done = std::move(done)] {
+                    part, writable = writable_, is_bulk = is_bulk_, then,
+                    back = std::make_shared<Parts>(std::move(parts)), done = std::move(done)] {
     Result<void> result;
     if (!writable) {
       result = Fail(Code::kIo, "cannot write to {}: Bad file descriptor", path);
@@ -46,7 +48,7 @@ void SimFile::Write(uint64_t offset, std::string bytes, Then then, WriteDone don
     }
     if (result && then == Then::kSync)
       result = this_disk->EndSync(*inode, path, inode->BeginSync(), true);
-    if (*open) done(std::move(result), std::move(*shared));
+    if (*open) done(std::move(result), std::move(*back));
   };
   disk_.Begin(end, some,
               then == Then::kSync ? SimDisk::kWrites | SimDisk::kSyncs : SimDisk::kWrites);

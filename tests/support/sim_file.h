@@ -18,7 +18,7 @@ class SimFile final : public DiskFile {
         is_bulk_(mode == Disk::Mode::kCreateBulk),
         open_(std::make_shared<bool>(true)) {}
 
-  void Write(uint64_t offset, std::string bytes, Then then, WriteDone done) override;
+  void WriteParts(uint64_t offset, Parts parts, Then then, PartsDone done) override;
   void Read(uint64_t offset, size_t size_bytes, ReadDone done) override;
   void Sync(Done done) override;
   void Forget(uint64_t /*begin*/, uint64_t /*end*/) override {}

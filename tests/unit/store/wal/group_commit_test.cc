@@ -5,6 +5,8 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "tests/unit/store/wal/wal_machine.h"
 
@@ -92,6 +94,34 @@ TEST_F(GroupCommitTest, ASyncForBackgroundWorkDelaysNoWrite) {
   }
   machine.Pass(200);
   EXPECT_EQ(machine.on_disk(), machine.last);
+}
+
+// The parts of one write are taken ops and copied ones. A failed write repeats all of them.
+TEST_F(GroupCommitTest, LongOpsAreTakenFromTheirOwnerAndWrittenInOrder) {
+  Start(SyncPolicy::kNever);
+  const std::vector<size_t> sizes = {20, WalBuffer::kTakenBytesMin, 70'000, 30, 200'000};
+  machine.disk.faults.write_fails = 1000;
+  for (const size_t size : sizes) {
+    std::string owner = OpsOf(++machine.last, size);
+    const std::string_view ops = owner;
+    machine.log->Append(HeaderOf(machine.last), ops, &owner);
+    EXPECT_EQ(owner.empty(), size >= WalBuffer::kTakenBytesMin) << size;
+    EXPECT_TRUE(ops == OpsOf(machine.last, size)) << "the keyspace applies them afterwards";
+  }
+  EXPECT_GE(machine.log->BufferBytes(), machine.log->PendingBytes());
+  machine.log->EndIteration();
+  machine.Settle();
+  ASSERT_EQ(machine.os(), 0U);
+  machine.disk.faults.write_fails = 0;
+  machine.Pass(1100);
+  machine.Settle();
+  EXPECT_LT(machine.log->BufferBytes(), 1000U);
+
+  machine.Kill();
+  Start(SyncPolicy::kNever);
+  ASSERT_EQ(machine.recovered.size(), sizes.size());
+  for (size_t i = 0; i < sizes.size(); ++i)
+    EXPECT_TRUE(machine.recovered[i].second == OpsOf(i + 1, sizes[i])) << i;
 }
 
 // What a busy time needed goes back soon after it: memory counts what is held, not what is used.
