@@ -201,8 +201,7 @@ Entry* Databases::MakeTarget(const Op& op, const KeyRef& key, const KeyRef& key2
   if (Entry* const old = Live(to, key2)) to.Erase(key2, old, detached_);
   // Look the source up again, because changing a table may move its entries.
   source = from.table()->Find(key);
-  if (op.kind == OpKind::kRename && source->is_shared())
-    return to.table()->InsertSharing(key2, *source);
+  if (source->is_shared()) return to.table()->InsertSharing(key2, *source);
   return to.table()->Insert(key2, source->type(), source->encoding(), source->value_size());
 }
 
@@ -232,7 +231,7 @@ void Databases::Copy(const Op& op, const KeyRef& key, const KeyRef& key2) {
     // copy in memory.
     detached_.Drain(2 * CollectionOf(*source)->size());
     GiveCollection(*made, CollectionOf(*source)->Copy());
-  } else {
+  } else if (!source->is_shared()) {
     to.table()->CopyValue(*source, *made);
   }
   to.Adopt(key2, *made);

@@ -182,7 +182,10 @@ class Entry {
   }
 
   [[nodiscard]] bool is_shared() const { return is_long() && bytes_[kValueSizeAt] != 0; }
-  [[nodiscard]] bool has_readers() const { return is_shared() && shared()->readers > 0; }
+  /// Whether anything else reads the value in place: a reply, a snapshot or another entry.
+  [[nodiscard]] bool has_readers() const {
+    return is_shared() && shared()->readers + shared()->entries > 1;
+  }
   /// Precondition: the entry is_shared.
   [[nodiscard]] SharedValue* shared() const {
     DCHECK(is_shared());

@@ -10,11 +10,12 @@ namespace cloakroom {
 
 /// The header of a long string's own block, which comes from malloc. The string follows it.
 ///
-/// Replies and snapshots read the block in place, for as long as they need. While it has a reader,
-/// a table copies the block instead of changing it, and leaves it to the last reader to free.
-/// Only the thread that runs the event loop may use it.
+/// Replies and snapshots read the block in place, for as long as they need, and so do the copies
+/// of its key. While it has such a reader, a table copies the block instead of changing it, and
+/// leaves it to the last reader to free. Each entry counts the whole block, so that copy is paid
+/// for. Only the thread that runs the event loop may use it.
 struct SharedValue {
-  uint32_t entries = 0;  // 0 once the string is deleted or replaced; 2 in the middle of a rename
+  uint32_t entries = 0;  // 0 once the string is deleted or replaced
   uint32_t readers = 0;
   size_t block_bytes = 0;  // as allocated
 

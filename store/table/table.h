@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 
 #include "store/base/function_ref.h"
 #include "store/base/position.h"
@@ -58,8 +59,8 @@ class Table {
 
   /// Adds an entry with an uninitialized value and no deadline. Precondition: `key` is absent.
   Entry* Insert(const KeyRef& key, ValueType type, Encoding encoding, size_t value_bytes);
-  /// Adds an entry that points to the SharedValue of `source`, which may be in another table. Erase
-  /// `source` before either value changes. O(1). Precondition: `key` is absent.
+  /// Adds an entry that points to the SharedValue of `source`, which may be in another table.
+  /// O(1). Precondition: `key` is absent.
   Entry* InsertSharing(const KeyRef& key, const Entry& source);
 
   /// Resizes the value of `entry` to `value_bytes`. Keeps the header, the key and the first
@@ -139,6 +140,9 @@ class Table {
 
   /// A nearly uniformly random entry, or nullptr if the table is empty.
   [[nodiscard]] Entry* Pick(RandomBits random) const;
+  /// Fills `picked` with a random entry and those that are stored after it, which costs a single
+  /// cache miss. Each is as likely as with Pick. Returns how many it found: none only if empty.
+  [[nodiscard]] size_t PickRun(RandomBits random, std::span<const Entry*> picked) const;
 
   /// A random entry with a deadline, or nullptr. If such entries are rare, it samples the expiry
   /// wheel, which is biased against entries in crowded time buckets.

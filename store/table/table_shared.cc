@@ -42,7 +42,7 @@ Block Table::Impl::NewSharing(std::string_view key, Encoding encoding, SharedVal
 void Table::Impl::ResizeShared(Entry& entry, size_t value_bytes) {
   SharedValue& old = *entry.shared();
   const size_t kept = std::min<size_t>(entry.value_size(), value_bytes);
-  if (old.readers > 0) {
+  if (entry.has_readers()) {
     SharedValue& copy = NewShared(value_bytes);
     std::memcpy(copy.data(), old.data(), kept);
     Release(old);

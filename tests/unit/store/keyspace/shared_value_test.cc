@@ -33,6 +33,22 @@ TEST(SharedValueTest, RenamingALongStringDoesNotMoveIt) {
   EXPECT_GT(log.keys.memory(1).block_bytes, 100'000U);
 }
 
+TEST(SharedValueTest, ACopySharesItsStringUntilEitherChangesAndCountsInFull) {
+  KeyspaceLog log;
+  const std::string text(100'000, 'v');
+  log.Put("a", text);
+  log.batch.Copy(0, log.keys.Ref("a"), 0, log.keys.Ref("b"));
+  log.Apply();
+  EXPECT_EQ(log.Find("a")->shared(), log.Find("b")->shared());
+  const size_t counted = log.keys.memory(0).block_bytes;
+  EXPECT_GT(counted, 2 * text.size());
+  log.batch.WriteString(0, log.keys.Ref("a"), 0, "w");
+  log.Apply();
+  EXPECT_EQ(log.Find("a")->value()[0], 'w');
+  EXPECT_TRUE(log.Find("b")->value() == text);
+  EXPECT_EQ(log.keys.memory(0).block_bytes, counted) << "the change needs no further memory";
+}
+
 TEST(SharedValueTest, AReaderOutlivesTheKeyspace) {
   SharedBytes read;
   {
