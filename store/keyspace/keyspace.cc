@@ -259,10 +259,16 @@ const Entry* Keyspace::Pick(uint32_t db, TimeMs now, RandomBits random) const {
   return found;
 }
 
-const Entry* Keyspace::Sample(uint32_t db, bool expiring, RandomBits random) {
+bool Keyspace::Sample(uint32_t db, bool expiring, RandomBits random,
+                      std::span<const Entry*> samples) {
   Table* const table = impl_->databases[db].table();
-  if (table == nullptr) return nullptr;
-  return expiring ? table->PickExpiring(random) : table->Pick(random);
+  if (table == nullptr || table->size() == 0) return false;
+  while (!samples.empty()) {
+    if (expiring) samples[0] = table->PickExpiring(random);
+    if (expiring && samples[0] == nullptr) return false;
+    samples = samples.subspan(expiring ? 1 : table->PickRun(random, samples));
+  }
+  return true;
 }
 
 const Entry* Keyspace::FindStored(uint32_t db, const KeyRef& key) const {

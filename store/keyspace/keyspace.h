@@ -101,9 +101,11 @@ class Keyspace {
                      FunctionRef<void(const Entry&)> visit) const;
   /// A random live entry, or nullptr when there is none.
   [[nodiscard]] const Entry* Pick(uint32_t db, TimeMs now, RandomBits random) const;
-  /// A random entry for eviction, possibly expired, or nullptr if there is none. With
-  /// `expiring`, picks only entries with a deadline. O(1), however few of them there are.
-  [[nodiscard]] const Entry* Sample(uint32_t db, bool expiring, RandomBits random);
+  /// Fills `samples` with random entries for eviction, possibly expired. With `expiring`, picks
+  /// only entries with a deadline. Returns false if there is none. O(samples), however few there
+  /// are.
+  [[nodiscard]] bool Sample(uint32_t db, bool expiring, RandomBits random,
+                            std::span<const Entry*> samples);
   /// The entry of `key`, even if it has expired.
   [[nodiscard]] const Entry* FindStored(uint32_t db, const KeyRef& key) const;
   /// Visits the numbered databases that have held a key since they were last flushed.

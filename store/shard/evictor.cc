@@ -219,16 +219,13 @@ void Evictor::Consider(Pool& pool, uint64_t score, uint32_t db, std::string_view
 }
 
 void Evictor::FillPool(TimeMs now) {
+  constexpr uint32_t kSamplesMax = 64;  // the limit of Redis's option
   const auto random = [this] { return NextRandom(); };
   keys_.ForEachDatabase([&](uint32_t db) {
     // All samples are drawn before the first is read, so that their cache misses overlap.
-    absl::InlinedVector<const Entry*, 16> samples;
-    while (samples.size() < options_.samples) {
-      const Entry* const entry = keys_.Sample(db, NeedsDeadline(), random);
-      if (entry == nullptr) break;
-      Prefetch(entry);
-      samples.push_back(entry);
-    }
+    absl::InlinedVector<const Entry*, 16> samples(std::min(options_.samples, kSamplesMax));
+    if (!keys_.Sample(db, NeedsDeadline(), random, samples)) return;
+    for (const Entry* const entry : samples) Prefetch(entry);
     for (const Entry* const entry : samples)
       Consider(key_pool_, Score(*entry, now), db, entry->key());
   });
@@ -265,8 +262,8 @@ bool Evictor::EvictAny(MemoryLimit limit, TimeMs now, Commit commit) {
     const uint32_t db = next_db_++ % keys_.databases();
     if (keys_.Size(db) == 0) continue;
     for (int tries = 0; tries < kMissesMax; ++tries) {
-      const Entry* const entry = keys_.Sample(db, NeedsDeadline(), random);
-      if (entry == nullptr) break;
+      const Entry* entry = nullptr;
+      if (!keys_.Sample(db, NeedsDeadline(), random, {&entry, 1})) break;
       // Copy the key, because the entry is deleted before the op is logged.
       const std::string name(entry->key());
       const KeyRef key = keys_.Ref(name);

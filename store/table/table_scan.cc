@@ -220,7 +220,12 @@ uint64_t Table::ScanSegment(const SlotSet& slots, uint64_t from,
 }
 
 Entry* Table::Pick(RandomBits random) const {
-  if (impl_->size == 0) return nullptr;
+  const Entry* picked = nullptr;
+  return PickRun(random, {&picked, 1}) == 0 ? nullptr : const_cast<Entry*>(picked);
+}
+
+size_t Table::PickRun(RandomBits random, std::span<const Entry*> picked) const {
+  if (impl_->size == 0) return 0;
   const auto& segments = impl_->index.segments();
   // After a miss, pick a new segment as well as a new index, so that all entries are equally
   // likely.
@@ -229,10 +234,14 @@ Entry* Table::Pick(RandomBits random) const {
       segments.size() == 1 ? segments[0].segment().places() : Segment::kPlacesMax;
   for (int i = 0; i < kTries; ++i) {
     const Segment segment = segments[ScaleBits(random(), segments.size())].segment();
-    const auto number = static_cast<uint32_t>(ScaleBits(random(), places));
-    if (number >= segment.places()) continue;
+    auto number = static_cast<uint32_t>(ScaleBits(random(), places));
     uint32_t home = 0;
-    if (const Segment::Place place = segment.PlaceAt(number, home)) return EntryOf(place.Load());
+    if (number >= segment.places() || !segment.PlaceAt(number, home)) continue;
+    const size_t wanted = std::min<size_t>(picked.size(), segment.header().count);
+    for (size_t found = 0; found < wanted; number = number + 1 < segment.places() ? number + 1 : 0)
+      if (const Segment::Place place = segment.PlaceAt(number, home))
+        picked[found++] = EntryOf(place.Load());
+    return wanted;
   }
   // Most segments are empty. Search from a random segment for a nonempty one, and pick a random
   // entry from it.
@@ -240,11 +249,10 @@ Entry* Table::Pick(RandomBits random) const {
   while (segments[at].segment().header().count == 0) at = (at + 1) % segments.size();
   const Segment segment = segments[at].segment();
   uint64_t skip = ScaleBits(random(), segment.header().count);
-  Entry* picked = nullptr;
   segment.ForAll([&](const Segment::Place& place, uint32_t) {
-    if (skip-- == 0) picked = EntryOf(place.Load());
+    if (skip-- == 0) picked[0] = EntryOf(place.Load());
   });
-  return picked;
+  return 1;
 }
 
 Entry* Table::PickExpiring(RandomBits random) {

@@ -256,6 +256,21 @@ TEST_P(TableModelTest, PickIsNearlyUniform) {
   }
 }
 
+TEST_F(TableTest, ARunHasDistinctEntriesThatAreAllEquallyLikely) {
+  constexpr int kKeys = 3000;
+  for (int i = 0; i < kKeys; ++i) Put(std::to_string(i), "v");
+  SeededRandom random(3);
+  std::map<const Entry*, int> picked;
+  std::vector<const Entry*> run(5);
+  for (int i = 0; i < kKeys * 20; ++i) {
+    ASSERT_EQ(table->PickRun(random, run), run.size());
+    ASSERT_EQ(std::set(run.begin(), run.end()).size(), run.size());
+    for (const Entry* const entry : run) ++picked[entry];
+  }
+  EXPECT_EQ(picked.size(), size_t{kKeys});
+  for (const auto& [entry, count] : picked) EXPECT_NEAR(count, 100, 50) << entry->key();
+}
+
 TEST_F(TableTest, PickFindsTheLastOne) {
   for (int i = 0; i < 50000; ++i) Put(std::to_string(i), "v");
   for (int i = 0; i < 50000; ++i)
