@@ -5,6 +5,17 @@
 
 namespace cloakroom {
 
+size_t ClientMemory::LimitedBytes() const {
+  const size_t bytes = counted_bytes();
+  return bytes == 0 ? 0 : bytes - std::min(bytes, budget_.RepeatedBytes());
+}
+
+void ClientMemory::SetOutsideBytes(Shard& shard, size_t bytes) {
+  const size_t of_clients = LimitedBytes();
+  other_bytes_ = bytes - std::min(bytes, of_clients);
+  shard.SetOutsideBytes(other_bytes_ + of_clients);
+}
+
 void ClientMemory::Recount(Connection& connection, size_t bytes) {
   const bool counts = !settings_.clients_memory_auto;
   connection.client.usage.input_memory_bytes = counts ? connection.input().kept_bytes() : 0;

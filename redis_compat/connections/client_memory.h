@@ -7,6 +7,7 @@
 #include "redis_compat/config/settings.h"
 #include "redis_compat/connections/connection.h"
 #include "redis_compat/dispatch/buffer_budget.h"
+#include "store/shard/shard.h"
 
 namespace cloakroom {
 
@@ -48,6 +49,13 @@ class ClientMemory {
   }
   [[nodiscard]] BufferBudget& budget() const { return budget_; }
 
+  /// Tells `shard` the process's memory use outside the hash tables, including clients.
+  void SetOutsideBytes(Shard& shard, size_t bytes);
+  /// Updates that figure by the changes in client memory since SetOutsideBytes.
+  void ReportTo(Shard& shard) const {
+    if (shard.budget().limited()) shard.SetOutsideBytes(other_bytes_ + LimitedBytes());
+  }
+
   /// The limit that maxmemory-clients sets for all connections together. 0: no limit.
   [[nodiscard]] static size_t LimitOf(const Settings& settings);
 
@@ -63,6 +71,8 @@ class ClientMemory {
   static constexpr unsigned kFirstBits = 15;
   static constexpr size_t kLooksMax = 64;
 
+  /// counted_bytes(), in which a long string counts once, however many replies refer to it.
+  [[nodiscard]] size_t LimitedBytes() const;
   void Recount(Connection& connection, size_t bytes);
   void Leave(Connection& connection);
 
@@ -70,6 +80,7 @@ class ClientMemory {
   const Settings& settings_;
   std::array<std::vector<Connection*>, kBuckets> buckets_;
   size_t bytes_ = 0;
+  size_t other_bytes_ = 0;  // allocated by neither tables nor clients
 };
 
 }  // namespace cloakroom

@@ -177,7 +177,11 @@ void Clients::Visit(Connection& connection, TimeMs now) {
   if (connection.PendingBytes() > 0 && iteration_.replies().CheckOutputLimit(connection)) return;
   // Retry a stalled client, because its share of the buffer budget may have grown.
   if (connection.AwaitsReader()) iteration_.replies().NeedsFlush(connection);
-  if (connection.queue == Queue::kClosing && now - connection.closing_since_ms > kClosingMaxMs) {
+  // A client that has left may still wait for other nodes, as in a WAIT without a timeout.
+  const bool is_abandoned = connection.peer_ended && connection.queue == Queue::kForwarding &&
+                            now - connection.client.usage.last_active_ms > kClosingMaxMs;
+  if (is_abandoned ||
+      (connection.queue == Queue::kClosing && now - connection.closing_since_ms > kClosingMaxMs)) {
     iteration_.queues().Close(connection);
     return;
   }

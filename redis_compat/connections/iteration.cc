@@ -64,12 +64,6 @@ bool WaitsForLog(const Shard& shard) {
   return shard.durability().Congested() && !shard.following();
 }
 
-/// The clients' share of maxmemory. A long string counts once, however many replies refer to it.
-size_t CountedBytes(const ClientMemory& memory) {
-  const size_t bytes = memory.counted_bytes();
-  return bytes == 0 ? 0 : bytes - std::min(bytes, memory.budget().RepeatedBytes());
-}
-
 }  // namespace
 
 Iteration::Iteration(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler,
@@ -132,7 +126,7 @@ bool Iteration::Run() {
   EmptyArena();
   evictor_.EndIteration();
   DestroyClosed();
-  ReportMemory();
+  client_memory_.ReportTo(dispatcher_.shard());
   arena_.Reset(client_memory_.budget().HardCapacity() / 4);
   // A congested log requests the next iteration itself, once it has caught up.
   return !stopped_ && !WaitsForLog(dispatcher_.shard()) &&
@@ -385,7 +379,7 @@ void Iteration::Execute(const Item& item) {
   if (item.bytes >= kLargeRequest) [[unlikely]] {
     // Recount the client's memory now that the large request has been consumed.
     client_memory_.Count(connection);
-    ReportMemory();
+    client_memory_.ReportTo(dispatcher_.shard());
   }
   Finish(connection, outcome, start);
 }
@@ -532,6 +526,7 @@ void Iteration::Finish(Connection& connection, const Dispatcher::Outcome& outcom
   if (out.size() + connection.output.queued_bytes() <= ReplyWriter::kOutputUnchecked ||
       replies_.CheckOutputLimit(connection))
     return;
+  if (connection.input().size() > 0) replies_.ExpectMore(connection);
   client_memory_.Count(connection);
   // Stall a client with a lot of pending output. The next flush decides whether it can continue.
   if (out.size() >= ReplyWriter::kOutputEnough || connection.output.queued_bytes() > 0 ||
@@ -631,17 +626,6 @@ void Iteration::EmptyArena() {
       evictor_.CheckRequests(*connection);
   }
   touched_.clear();
-}
-
-void Iteration::ReportMemory() {
-  if (dispatcher_.shard().budget().limited())
-    dispatcher_.shard().SetOutsideBytes(outside_bytes_ + CountedBytes(client_memory_));
-}
-
-void Iteration::SetOutsideBytes(size_t bytes) {
-  const size_t of_clients = CountedBytes(client_memory_);
-  outside_bytes_ = bytes - std::min(bytes, of_clients);
-  dispatcher_.shard().SetOutsideBytes(outside_bytes_ + of_clients);
 }
 
 void Iteration::DestroyClosed() {

@@ -92,9 +92,6 @@ class Iteration final : public ConnectionEvents {
     return arena_.bytes() + replies_.pool().bytes();
   }
   [[nodiscard]] ClientMemory& client_memory() { return client_memory_; }
-  /// Sets the process's memory use outside the hash tables, including clients. Later changes in
-  /// client memory are added automatically.
-  void SetOutsideBytes(size_t bytes);
   [[nodiscard]] const ConnectionCounters& counters() const { return counters_; }
   [[nodiscard]] size_t blocking_keys() const { return blocked_.key_count(); }
   [[nodiscard]] size_t blocking_group_keys() const { return blocked_.group_key_count(); }
@@ -144,7 +141,6 @@ class Iteration final : public ConnectionEvents {
   void AfterGroup();
   void RecordServed(Connection& connection, bool fresh);
   void EmptyArena();
-  void ReportMemory();
   void DestroyClosed();
   [[nodiscard]] Args ArgsOf(const Item& item) const;
 
@@ -158,7 +154,6 @@ class Iteration final : public ConnectionEvents {
   Forwarder* forwarder_ = nullptr;  // see SetForwarder
 
   ClientMemory client_memory_;
-  size_t outside_bytes_ = 0;  // allocated by neither tables nor clients
   ConnectionCounters counters_;
   ConnectionQueues queues_;
   ReplyWriter replies_;

@@ -83,6 +83,17 @@ void ReplyWriter::InsertValue(Connection& connection, size_t at, SharedBytes val
   connection.output.Writer(pool_) += later;
 }
 
+void ReplyWriter::ExpectMore(Connection& connection) {
+  constexpr size_t kPartOfBuffers = 8;
+  constexpr size_t kPartOfMemory = 64;
+  size_t bytes_max = 2 * kOutputEnough + kOutputUnchecked;
+  if (BufferBudget& budget = client_memory_.budget(); budget.limited())
+    bytes_max = std::min(bytes_max, budget.CapacityFor(connection.client) / kPartOfBuffers);
+  if (shard_.budget().limited())
+    bytes_max = std::min<size_t>(bytes_max, shard_.budget().limit() / kPartOfMemory);
+  pool_.Widen(connection.output.Writer(pool_), bytes_max);
+}
+
 void ReplyWriter::CloseAfterReply(Connection& connection) {
   if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
   if (connection.queue == Queue::kScript) return queues_.Close(connection);

@@ -56,6 +56,8 @@ class ReplyWriter {
   [[nodiscard]] size_t receivers() const { return receivers_; }
   /// Completes the last reply with its value, which belongs at the offset `at`. See StoredReply.
   void InsertValue(Connection& connection, size_t at, SharedBytes value);
+  /// Makes room for the further replies of a pipeline that has a lot of output, if memory is ample.
+  void ExpectMore(Connection& connection);
   /// Closes a connection when its output has been sent.
   void CloseAfterReply(Connection& connection);
   /// Sends an error that answers no command, and closes the connection.

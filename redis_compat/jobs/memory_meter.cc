@@ -28,7 +28,7 @@ void MemoryMeter::Measure() {
   if (tables.freeing_bytes == 0) {
     const size_t allocated = process_.AllocatedBytes();
     const size_t apart = tables.Total() + uncounted + shard_.keys().compressor().AdvanceBytes();
-    iteration_.SetOutsideBytes(allocated - std::min(allocated, apart));
+    iteration_.client_memory().SetOutsideBytes(shard_, allocated - std::min(allocated, apart));
   }
   const uint64_t used = shard_.Measure().Used();
   if (!startup_bytes_) startup_bytes_ = used;

@@ -24,13 +24,23 @@ void StringPool::DropUnused() {
   const size_t dropped = (unused_ + 7) / 8;
   free_.erase(free_.begin(), free_.begin() + static_cast<std::ptrdiff_t>(dropped));
   unused_ = free_.size();
+  if (std::exchange(wide_bytes_max_, 0) == 0) wide_.reset();
 }
 
 void StringPool::Give(std::string text) {
-  if (text.capacity() < kBytesMin || text.capacity() > kBytesMax || free_.size() == kStringsMax)
-    return;
   text.clear();
-  free_.push_back(std::move(text));
+  if (text.capacity() > kBytesMax) [[unlikely]] {
+    if (text.capacity() <= wide_bytes_max_) wide_ = std::move(text);
+  } else if (text.capacity() >= kBytesMin && free_.size() < kStringsMax) {
+    free_.push_back(std::move(text));
+  }
+}
+
+void StringPool::Widen(std::string& text, size_t bytes_max) {
+  wide_bytes_max_ = bytes_max;
+  if (!wide_ || wide_->capacity() <= text.capacity() || wide_->capacity() > bytes_max) return;
+  std::string wide = *std::exchange(wide_, std::nullopt);
+  Give(std::exchange(text, std::move(wide.append(text))));
 }
 
 // Kept out of line so that Writer() is small enough to be inlined.

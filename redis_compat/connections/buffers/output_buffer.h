@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,12 +24,16 @@ class StringPool {
  public:
   [[nodiscard]] std::string Take();
   void Give(std::string text);
+  /// Moves `text` into the pool's one wide string, if it has a larger one of at most `bytes_max`. A
+  /// long pipeline's replies are then not copied each time that their buffer doubles. The pool
+  /// keeps a wide string only while this is called between calls of DropUnused.
+  void Widen(std::string& text, size_t bytes_max);
   /// Frees an eighth of the strings unused since the last call, to release memory after a burst.
   /// Called about ten times a second.
   void DropUnused();
   /// O(strings).
   [[nodiscard]] size_t bytes() const {
-    size_t sum = 0;
+    size_t sum = wide_ ? wide_->capacity() : 0;
     for (const std::string& text : free_) sum += text.capacity();
     return sum;
   }
@@ -40,6 +45,8 @@ class StringPool {
 
   std::vector<std::string> free_;  // the one used last is at the back
   size_t unused_ = 0;              // how many at the front were not taken since DropUnused
+  std::optional<std::string> wide_;
+  size_t wide_bytes_max_ = 0;  // 0: Widen was not called since DropUnused
 };
 
 /// A connection's unsent replies, in order. A reply that depends on a log record is held until the

@@ -257,5 +257,25 @@ TEST(StringPoolTest, KeepsWhatIsUsedAndDropsTheRest) {
   EXPECT_EQ(pool.bytes(), full / 50) << "two are taken again and again";
 }
 
+TEST(StringPoolTest, KeepsOneWideStringOnlyWhilePipelinesAskForIt) {
+  constexpr size_t kWideBytes = 500'000;
+  StringPool pool;
+  pool.Give(std::string(kWideBytes, 'x'));
+  EXPECT_EQ(pool.bytes(), 0U);
+  std::string replies = "+OK\r\n";
+  pool.Widen(replies, 2 * kWideBytes);
+  pool.Give(std::string(kWideBytes, 'x'));
+  pool.Widen(replies, kWideBytes / 2);
+  EXPECT_LT(replies.capacity(), kWideBytes) << "this client may not take that much";
+  pool.Widen(replies, 2 * kWideBytes);
+  EXPECT_EQ(replies, "+OK\r\n");
+  EXPECT_GE(replies.capacity(), kWideBytes);
+  pool.Give(std::move(replies));
+  pool.DropUnused();
+  EXPECT_GE(pool.bytes(), kWideBytes);
+  pool.DropUnused();
+  EXPECT_EQ(pool.bytes(), 0U);
+}
+
 }  // namespace
 }  // namespace cloakroom
