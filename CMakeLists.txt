@@ -139,7 +139,7 @@ set(frequent
 cloakroom_unit(store control cold "(cluster/failover|cluster/node|merge|restore)/")
 set_target_properties(store_control PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 cloakroom_unit(store core hot
-               "(base|cluster/ring|collections|keyspace|op|operations|sessions|shard|table|uv|wal)/")
+               "(base|cluster/ring|collections|hyperloglog|keyspace|op|operations|sessions|shard|table|uv|wal)/")
 cloakroom_unit(store files_and_nodes warm ".")
 cloakroom_unit(server control cold "(cluster|config|http|jobs|migrate|modules)/" "${frequent}")
 cloakroom_unit(server requests hot "(acl|command|connections|dispatch|events|resp|routing|tracking)/")

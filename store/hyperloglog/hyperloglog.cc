@@ -41,13 +41,13 @@ struct SparseRun {
   size_t length;
   size_t size_bytes;
 
-  /// Decodes the sparse run at offset `at`. A truncated run reads the string's terminator, so `at +
-  /// size_bytes` may be past the end.
-  static SparseRun At(const std::string& bytes, size_t at) {
+  /// Decodes the sparse run at offset `at`. If it is truncated, `at + size_bytes` is past the end.
+  static SparseRun At(std::string_view bytes, size_t at) {
     const size_t code = static_cast<uint8_t>(bytes[at]);
     if (code >= 0x80) return {static_cast<uint8_t>((code - 0x80) / 4 + 1), code % 4 + 1, 1};
     if (code < 0x40) return {0, code + 1, 1};
-    return {0, (code - 0x40) * 256 + static_cast<uint8_t>(bytes[at + 1]) + 1, 2};
+    const size_t low = at + 1 < bytes.size() ? static_cast<uint8_t>(bytes[at + 1]) : 0;
+    return {0, (code - 0x40) * 256 + low + 1, 2};
   }
 };
 
@@ -89,10 +89,10 @@ double ErtlTau(double share) {
 
 }  // namespace
 
-HyperLogLog::HyperLogLog() : bytes_(kHllMagic) {
-  bytes_.resize(kHeaderBytes);
-  bytes_[kEncodingAt] = 1;
-  bytes_ += EncodeSparseRun(0, kRegisters);
+HyperLogLog::HyperLogLog() : edited_(kHllMagic) {
+  edited_.resize(kHeaderBytes);
+  edited_[kEncodingAt] = 1;
+  edited_ += EncodeSparseRun(0, kRegisters);
 }
 
 Result<HyperLogLog> HyperLogLog::Parse(std::string_view bytes) {
@@ -106,21 +106,22 @@ Result<HyperLogLog> HyperLogLog::Parse(std::string_view bytes) {
 
 Result<void> HyperLogLog::CheckRuns() const {
   if (is_dense()) return {};
+  const std::string_view runs = bytes();
   size_t at = kHeaderBytes, covered = 0;
-  while (at < bytes_.size()) {
-    const SparseRun run = SparseRun::At(bytes_, at);
+  while (at < runs.size()) {
+    const SparseRun run = SparseRun::At(runs, at);
     covered += run.length;
     at += run.size_bytes;
   }
-  if (at != bytes_.size() || covered != kRegisters) return Fail(Code::kVerbatim, "{}", kCorruptHll);
+  if (at != runs.size() || covered != kRegisters) return Fail(Code::kVerbatim, "{}", kCorruptHll);
   return {};
 }
 
 std::string HyperLogLog::DescribeRuns() const {
   DCHECK(!is_dense());
   std::string text;
-  for (size_t at = kHeaderBytes; at < bytes_.size();) {
-    const SparseRun run = SparseRun::At(bytes_, at);
+  for (size_t at = kHeaderBytes; at < bytes().size();) {
+    const SparseRun run = SparseRun::At(bytes(), at);
     if (!text.empty()) text += ' ';
     if (run.rank != 0)
       AppendFormat(text, "v:{},{}", int{run.rank}, run.length);
@@ -134,7 +135,9 @@ std::string HyperLogLog::DescribeRuns() const {
 bool HyperLogLog::Add(std::string_view element, size_t sparse_bytes_max) {
   const uint64_t hash = HashOfElement(element);
   const int zeros = std::countr_zero(hash / kRegisters | uint64_t{1} << kRankBits);
-  if (!Raise(hash % kRegisters, static_cast<uint8_t>(zeros + 1), sparse_bytes_max)) return false;
+  RunCursor start;
+  if (!Raise(hash % kRegisters, static_cast<uint8_t>(zeros + 1), sparse_bytes_max, start))
+    return false;
   InvalidateCount();
   return true;
 }
@@ -142,20 +145,24 @@ bool HyperLogLog::Add(std::string_view element, size_t sparse_bytes_max) {
 void HyperLogLog::Merge(const Registers& from, size_t sparse_bytes_max) {
   InvalidateCount();
   // A sparse value is raised run by run, because its bytes must match Redis's.
-  for (size_t index = 0; index < kRegisters && !is_dense(); ++index)
-    if (from[index] != 0) Raise(index, from[index], sparse_bytes_max);
+  RunCursor cursor;
+  const auto is_set = [](uint8_t rank) { return rank != 0; };
+  for (auto at = from.begin();
+       !is_dense() && (at = std::find_if(at, from.end(), is_set)) != from.end(); ++at)
+    Raise(static_cast<size_t>(at - from.begin()), *at, sparse_bytes_max, cursor);
   if (!is_dense()) return;
   Registers merged = from;
   MergeInto(merged);
-  WriteDense(merged, &bytes_[kHeaderBytes]);
+  WriteDense(merged, &Edited()[kHeaderBytes]);
 }
 
 void HyperLogLog::MergeInto(Registers& to) const {
-  if (is_dense()) return RaiseToDense(to, &bytes_[kHeaderBytes]);
+  const std::string_view runs = bytes();
+  if (is_dense()) return RaiseToDense(to, &runs[kHeaderBytes]);
   uint8_t* next = to.data();
   const uint8_t* const end = next + kRegisters;
-  for (size_t at = kHeaderBytes; at < bytes_.size();) {
-    const SparseRun run = SparseRun::At(bytes_, at);
+  for (size_t at = kHeaderBytes; at < runs.size();) {
+    const SparseRun run = SparseRun::At(runs, at);
     if (std::cmp_greater(run.length, end - next)) return;
     for (size_t i = 0; run.rank != 0 && i < run.length; ++i) next[i] = std::max(next[i], run.rank);
     next += run.length;
@@ -167,44 +174,47 @@ void HyperLogLog::MakeDense() {
   if (is_dense()) return;
   Registers registers{};
   MergeInto(registers);
-  bytes_[kEncodingAt] = 0;
-  bytes_.resize(kDenseBytes);
-  WriteDense(registers, &bytes_[kHeaderBytes]);
+  Edited().resize(kDenseBytes);
+  edited_[kEncodingAt] = 0;
+  WriteDense(registers, &edited_[kHeaderBytes]);
 }
 
 bool HyperLogLog::RaiseDense(size_t index, uint8_t rank) {
   DCHECK(index < kRegisters && rank < 64);
-  char* const group = &bytes_[kHeaderBytes + index / 4 * 3];
+  const size_t group = kHeaderBytes + index / 4 * 3;
   const size_t shift = index % 4 * 6;
-  uint32_t bits = LoadRegisterGroup(group);
+  uint32_t bits = LoadRegisterGroup(&bytes()[group]);
   const uint32_t old = bits >> shift & 63;
   if (rank <= old) return false;
   bits += (rank - old) << shift;
-  std::memcpy(group, &bits, 3);
+  std::memcpy(&Edited()[group], &bits, 3);
   return true;
 }
 
-bool HyperLogLog::Raise(size_t index, uint8_t rank, size_t sparse_bytes_max) {
+/// Starts its search at `from`, and advances that for a greater index.
+bool HyperLogLog::Raise(size_t index, uint8_t rank, size_t sparse_bytes_max, RunCursor& from) {
   if (rank > SparseRun::kRankMax) MakeDense();
   if (is_dense()) return RaiseDense(index, rank);
-  size_t offset = index;  // the register's offset within the current run
-  for (size_t at = kHeaderBytes, previous = at; at < bytes_.size();) {
-    const SparseRun run = SparseRun::At(bytes_, at);
+  const std::string_view runs = bytes();
+  // `from` stays before the previous run, which JoinRuns may extend to the next index.
+  for (RunCursor here = from, previous = from, earlier = from; here.at < runs.size();) {
+    const SparseRun run = SparseRun::At(runs, here.at);
+    const size_t offset = index - here.first_register;
     if (offset >= run.length) {
-      offset -= run.length;
-      previous = at;
-      at += run.size_bytes;
+      earlier = std::exchange(previous, here);
+      here = {here.at + run.size_bytes, here.first_register + run.length};
       continue;
     }
+    from = earlier;
     if (rank <= run.rank) return false;
     std::string split = EncodeSparseRun(run.rank, offset);
     split += EncodeSparseRun(rank, 1);
     split += EncodeSparseRun(run.rank, run.length - offset - 1);
-    bytes_.replace(at, run.size_bytes, split);
-    if (split.size() > run.size_bytes && bytes_.size() > sparse_bytes_max)
+    Edited().replace(here.at, run.size_bytes, split);
+    if (split.size() > run.size_bytes && edited_.size() > sparse_bytes_max)
       MakeDense();
     else
-      JoinRuns(previous);
+      JoinRuns(previous.at);
     return true;
   }
   return false;
@@ -212,11 +222,11 @@ bool HyperLogLog::Raise(size_t index, uint8_t rank, size_t sparse_bytes_max) {
 
 /// Merges adjacent runs of equal value. Stops after five steps, to produce the same bytes as Redis.
 void HyperLogLog::JoinRuns(size_t at) {
-  for (int step = 0; step < 5 && at + 1 < bytes_.size(); ++step) {
-    const SparseRun run = SparseRun::At(bytes_, at), next = SparseRun::At(bytes_, at + 1);
+  for (int step = 0; step < 5 && at + 1 < bytes().size(); ++step) {
+    const SparseRun run = SparseRun::At(bytes(), at), next = SparseRun::At(bytes(), at + 1);
     const size_t length = run.length + next.length;
     if (run.rank != 0 && run.rank == next.rank && length <= SparseRun::kRankedLengthMax)
-      bytes_.replace(at, 2, EncodeSparseRun(run.rank, length));
+      edited_.replace(at, 2, EncodeSparseRun(run.rank, length));
     else
       at += run.size_bytes;
   }
@@ -237,15 +247,16 @@ int64_t HyperLogLog::Count() {
   if (!has_cached_count()) {
     Registers registers{};
     MergeInto(registers);
-    StoreInt(&bytes_[kCountAt], Estimate(registers));
+    StoreInt(&Edited()[kCountAt], Estimate(registers));
   }
-  return LoadInt<int64_t>(&bytes_[kCountAt]);
+  return LoadInt<int64_t>(&bytes()[kCountAt]);
 }
 
-bool HyperLogLog::has_cached_count() const { return LoadInt<int64_t>(&bytes_[kCountAt]) >= 0; }
+bool HyperLogLog::has_cached_count() const { return LoadInt<int64_t>(&bytes()[kCountAt]) >= 0; }
 
 void HyperLogLog::InvalidateCount() {
-  StoreInt(&bytes_[kCountAt], LoadInt<uint64_t>(&bytes_[kCountAt]) | uint64_t{1} << 63);
+  char* const count = &Edited()[kCountAt];
+  StoreInt(count, LoadInt<uint64_t>(count) | uint64_t{1} << 63);
 }
 
 }  // namespace cloakroom

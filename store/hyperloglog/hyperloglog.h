@@ -10,7 +10,8 @@
 
 namespace cloakroom {
 
-/// An editable copy of a string in Redis's HyperLogLog format, which README.md describes.
+/// A string in Redis's HyperLogLog format, which README.md describes. It is read in place, and
+/// copied when it first changes.
 class HyperLogLog {
  public:
   static constexpr size_t kRegisters = kHllRegisters;
@@ -20,13 +21,14 @@ class HyperLogLog {
 
   /// Creates an empty, sparse value.
   HyperLogLog();
-  /// Checks the header and the size of `bytes`. The errors are Redis's, as kVerbatim.
+  /// Checks the header and the size of `bytes`. They must outlive the result. The errors are
+  /// Redis's, as kVerbatim.
   [[nodiscard]] static Result<HyperLogLog> Parse(std::string_view bytes);
   /// Checks that the runs of a sparse value cover exactly all registers.
   [[nodiscard]] Result<void> CheckRuns() const;
 
-  [[nodiscard]] std::string_view bytes() const { return bytes_; }
-  [[nodiscard]] bool is_dense() const { return bytes_[kEncodingAt] == 0; }
+  [[nodiscard]] std::string_view bytes() const { return edited_.empty() ? stored_ : edited_; }
+  [[nodiscard]] bool is_dense() const { return bytes()[kEncodingAt] == 0; }
   /// The runs of a sparse value, as PFDEBUG DECODE shows them.
   [[nodiscard]] std::string DescribeRuns() const;
 
@@ -50,12 +52,20 @@ class HyperLogLog {
   static constexpr size_t kEncodingAt = 4;
   static constexpr size_t kCountAt = 8;
 
-  explicit HyperLogLog(std::string_view bytes) : bytes_(bytes) {}
-  bool Raise(size_t index, uint8_t rank, size_t sparse_bytes_max);
+  /// A run of a sparse value, from which a search for a later register may start.
+  struct RunCursor {
+    size_t at = kHeaderBytes;
+    size_t first_register = 0;
+  };
+
+  explicit HyperLogLog(std::string_view bytes) : stored_(bytes) {}
+  std::string& Edited() { return edited_.empty() ? edited_.assign(stored_) : edited_; }
+  bool Raise(size_t index, uint8_t rank, size_t sparse_bytes_max, RunCursor& from);
   bool RaiseDense(size_t index, uint8_t rank);
   void JoinRuns(size_t at);
 
-  std::string bytes_;
+  std::string_view stored_;
+  std::string edited_;  // empty until the first change
 };
 
 }  // namespace cloakroom

@@ -85,10 +85,13 @@ Result<void> PfCount(CommandContext& ctx, Args args, Reply& reply) {
   }
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForRead(key, ValueType::kString));
-  TRY(HyperLogLog hll, ReadHll(ctx, entry));
-  const bool was_cached = hll.has_cached_count();
+  if (entry == nullptr) return reply.Integer(0);
+  // As in Redis, a cached count is returned without reading the registers.
+  TRY(HyperLogLog hll, HyperLogLog::Parse(entry->value()));
+  if (hll.has_cached_count()) return reply.Integer(hll.Count());
+  TRY(hll, ReadHll(ctx, entry));
   const int64_t count = hll.Count();
-  if (!was_cached && MayCacheCount(ctx)) WriteHll(ctx, key, entry, hll);
+  if (MayCacheCount(ctx)) WriteHll(ctx, key, entry, hll);
   return reply.Integer(count);
 }
 
