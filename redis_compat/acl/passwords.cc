@@ -2,24 +2,19 @@
 
 #include <fmt/format.h>
 #include <openssl/crypto.h>
-#include <openssl/sha.h>
 
-#include <array>
-
-#include "store/base/check.h"
 #include "store/base/format.h"
+#include "store/base/sha256.h"
 
 namespace cloakroom {
 
 std::string PasswordHash(std::string_view password) {
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> hash{};
-  CHECK(SHA256(reinterpret_cast<const unsigned char*>(password.data()), password.size(),
-               hash.data()) != nullptr);
+  const Sha256Hash hash = Sha256(password);
   return HexText({reinterpret_cast<const char*>(hash.data()), hash.size()});
 }
 
 bool IsPasswordHash(std::string_view text) {
-  return text.size() == size_t{2} * SHA256_DIGEST_LENGTH &&
+  return text.size() == size_t{2} * sizeof(Sha256Hash) &&
          text.find_first_not_of("0123456789abcdef") == text.npos;
 }
 

@@ -36,7 +36,7 @@ class Collection {
   /// Adds up to kRunElementsMax elements from a snapshot. Returns false if one is a duplicate or
   /// invalid for this type.
   [[nodiscard]] virtual bool Load(ElementRun elements) = 0;
-  /// Frees about `budget` elements of a discarded collection. See Table::Drain.
+  /// Frees about `budget` blocks of a discarded collection. See Table::Drain.
   virtual bool Drain(size_t budget) = 0;
 
   /// Emits every element exactly once, as of the capture's start, while the collection keeps

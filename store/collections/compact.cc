@@ -16,13 +16,12 @@ size_t CompactCount(std::string_view compact) {
 bool CompactFind(std::string_view compact, std::string_view wanted, size_t stride,
                  CompactItem& found, CompactItem* next) {
   CompactWalk walk(compact);
-  while (walk.Next(found)) {
-    // Names usually differ at the end, which spares a call of memcmp.
-    const bool may_match = found.bytes.size() == wanted.size() &&
-                           (wanted.empty() || found.bytes.back() == wanted.back());
-    if (may_match && found.bytes == wanted) return next == nullptr || walk.Next(*next);
-    CompactItem skipped;
-    for (size_t i = 1; i < stride; ++i) CHECK(walk.Next(skipped));
+  for (CompactItem item; walk.Next(item);) {
+    if (item.Is(wanted)) {
+      found = item;
+      return next == nullptr || walk.Next(*next);
+    }
+    for (size_t i = 1; i < stride; ++i) CHECK(walk.Next(item));
   }
   return false;
 }

@@ -18,6 +18,12 @@ namespace cloakroom {
 struct CompactItem {
   std::string_view bytes;
   const char* start = nullptr;  // the item's size prefix; the item ends where `bytes` ends
+
+  /// Compares the last byte first, where names usually differ, which spares a call of memcmp.
+  [[nodiscard]] bool Is(std::string_view name) const {
+    return bytes.size() == name.size() && (name.empty() || bytes.back() == name.back()) &&
+           bytes == name;
+  }
 };
 
 /// The maximum size of a compact set or list, or of a compact hash or sorted set with an oversized

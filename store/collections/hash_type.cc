@@ -133,17 +133,28 @@ std::unique_ptr<Collection> TableOfFields(std::string_view compact, ElementReade
   return table;
 }
 
-/// The fast path for compact hashes: overwrites one field in place with a value of the same size.
-/// Returns false if `elements` describes any other change.
-bool OverwriteField(Entry& entry, ElementReader elements) {
+/// The fast path for one field of a compact hash, which it reads only once. Overwrites a value of
+/// the same size in place, or appends a short field. Returns false for any other change.
+bool PutOneField(CollectionEdit& edit, ElementReader elements) {
   const std::string_view field = elements.Next();
   const std::string_view value = elements.Next();
-  if (elements.more()) return false;
-  CompactItem name, old;
-  if (!CompactFind(entry.value(), field, 2, name, &old)) return false;
-  if (old.bytes.size() != value.size()) return false;
-  const auto offset = static_cast<size_t>(old.bytes.data() - entry.value().data());
-  std::memcpy(entry.value_data() + offset, value.data(), value.size());
+  Entry& entry = *edit.entry();
+  size_t fields = 0;
+  CompactWalk walk(entry.value());
+  for (CompactItem name, old; walk.Next(name) && walk.Next(old); ++fields) {
+    if (!name.Is(field)) continue;
+    if (old.bytes.size() != value.size()) return false;
+    std::ranges::copy(value, entry.value_data() + (old.bytes.data() - entry.value().data()));
+    return true;
+  }
+  const CompactLimits& limits = edit.context().limits;
+  if (entry.encoding() == Encoding::kWide || fields >= limits.hash_entries_max ||
+      std::max(field.size(), value.size()) > limits.hash_value_bytes_max)
+    return false;
+  std::string& compact = edit.context().scratch.assign(entry.value());
+  AppendSized(compact, field);
+  AppendSized(compact, value);
+  edit.WriteBack(Encoding::kPlain);
   return true;
 }
 
@@ -155,7 +166,7 @@ void PutFields(CollectionEdit& edit, ElementReader elements, size_t count) {
   if (entry != nullptr) {
     if (edit.is_large()) return PutTableFields(edit, elements);
     if (IsTimed(entry->encoding())) return PutTimedFields(edit, elements);
-    if (OverwriteField(*entry, elements)) return;
+    if (count == 1 && PutOneField(edit, elements)) return;
   }
   std::string& compact = edit.context().scratch;
   const CompactLimits& limits = edit.context().limits;

@@ -49,6 +49,11 @@ size_t HashSize(const Entry& entry, TimeMs now) {
   return size;
 }
 
+bool HashExceeds(const Entry& entry, size_t count, TimeMs now) {
+  if (!HashIsCompact(entry) || IsTimed(entry.encoding())) return HashSize(entry, now) > count;
+  return CompactOffset(entry.value(), 2 * count) < entry.value_size();
+}
+
 std::optional<Element> HashFind(const Entry& entry, std::string_view field, TimeMs now) {
   DCHECK(entry.type() == ValueType::kHash);
   if (IsTimed(entry.encoding())) {

@@ -16,6 +16,8 @@ namespace cloakroom {
 
 /// O(size) for a compact hash, and O(expired fields not yet freed) for a table.
 [[nodiscard]] size_t HashSize(const Entry& entry, TimeMs now);
+/// Whether HashSize exceeds `count`. O(count) for a compact hash without deadlines.
+[[nodiscard]] bool HashExceeds(const Entry& entry, size_t count, TimeMs now);
 [[nodiscard]] std::optional<Element> HashFind(const Entry& entry, std::string_view field,
                                               TimeMs now);
 [[nodiscard]] inline std::optional<std::string_view> HashGet(const Entry& entry,

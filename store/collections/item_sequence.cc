@@ -45,9 +45,16 @@ Table::Memory ItemCollection::memory() const {
           .large_bytes = tree_.node_bytes()};
 }
 
-bool ItemCollection::Drain(size_t budget) {
+size_t ItemCollection::DrainedBy(size_t budget) const {
+  constexpr size_t kBytesAUnit = 256;
   const size_t size = tree_.size();
-  size_t kept = size - std::min(budget, size);
+  return std::min(size, std::min(budget, size) * (1 + kBytesAUnit * size / tree_.node_bytes()));
+}
+
+bool ItemCollection::Drain(size_t budget) {
+  tree_.StopObserving();
+  const size_t size = tree_.size();
+  size_t kept = size - DrainedBy(budget);
   if (kept > 0 && kept < size) {
     // Whole leaves need not be read.
     const ItemRun leaf = tree_.LeafAt(kept - 1);

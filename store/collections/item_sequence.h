@@ -56,6 +56,9 @@ class ItemCollection : public Collection {
                           ItemTree::Observer* observer = nullptr)
       : tree_(order, observer) {}
 
+  /// How many items Drain frees for `budget`. Short items share a leaf, which is freed at once.
+  [[nodiscard]] size_t DrainedBy(size_t budget) const;
+
  private:
   class ItemCapture;
 

@@ -433,11 +433,7 @@ size_t ItemTree::MoveTail(Node*& from, size_t first, Node*& to) {
     const std::string_view tail = from->leaf().items().substr(offset);
     const size_t end = to->leaf().bytes;
     std::memcpy(Resize(to, end + tail.size()).data() + end, tail.data(), tail.size());
-    CompactWalk walk(tail);
-    for (CompactItem item; observer_ != nullptr && walk.Next(item);) {
-      observer_->Removed(item.bytes, from->id);
-      observer_->Added(item.bytes, to->id);
-    }
+    if (observer_ != nullptr) observer_->Moved(tail, from->id, to->id);
     Resize(from, offset);
     items = count;
   } else {

@@ -54,11 +54,13 @@ class ItemTree {
    protected:
     ~Order() = default;
   };
-  /// Learns when an item enters or leaves a leaf. A move between leaves does both.
+  /// Learns when an item enters or leaves the tree, or changes its leaf.
   class Observer {
    public:
     virtual void Added(std::string_view item, LeafId leaf) = 0;
     virtual void Removed(std::string_view item, LeafId leaf) = 0;
+    /// `items` are in the format of compact.h.
+    virtual void Moved(std::string_view /*items*/, LeafId /*from*/, LeafId /*to*/) {}
 
    protected:
     ~Observer() = default;

@@ -61,6 +61,13 @@ void MemberIndex::Remove(const Slot& slot) {
   if (--size_ < kBucketSlotsMin * (bucket_count_ - 1)) Shrink();
 }
 
+void MemberIndex::Move(const Slot& slot, uint32_t leaf) {
+  Bucket& bucket = buckets_[slot.hash & MaskOf(slot.hash)];
+  const auto found = std::find(bucket.begin(), bucket.end(), slot);
+  CHECK(found != bucket.end());
+  found->leaf = leaf;
+}
+
 void MemberIndex::Drain(size_t slots) {
   const size_t left = size_ - std::min(size_, slots);
   for (; size_ > left; --bucket_count_) {

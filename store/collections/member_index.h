@@ -45,6 +45,8 @@ class MemberIndex {
   void Add(const Slot& slot);
   /// Precondition: the index has `slot`.
   void Remove(const Slot& slot);
+  /// Changes the leaf of `slot`. Precondition: the index has `slot`.
+  void Move(const Slot& slot, uint32_t leaf);
   /// Frees the buckets of about `slots` in a discarded index, which can only be drained afterwards.
   void Drain(size_t slots);
 

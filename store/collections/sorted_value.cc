@@ -1,5 +1,7 @@
 #include "store/collections/sorted_value.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <array>
 #include <string>
 
@@ -26,7 +28,10 @@ std::optional<double> FindScore(std::string_view compact, std::string_view membe
   const uint32_t tail = has_tail ? TailOf(member) : 0;
   CompactWalk walk(compact);
   for (CompactItem item; walk.Next(item);) {
-    if (item.bytes.size() <= member.size() || (has_tail && TailOf(item.bytes) != tail)) continue;
+    if (item.bytes.size() <= member.size()) continue;
+    if (has_tail ? TailOf(item.bytes) != tail
+                 : !member.empty() && item.bytes.back() != member.back())
+      continue;
     if (Scored::MemberOf(item.bytes) == member) return Scored::ScoreOf(item.bytes);
   }
   return std::nullopt;
@@ -154,8 +159,7 @@ bool LargeSortedSet::Load(ElementRun elements) {
 }
 
 bool LargeSortedSet::Drain(size_t budget) {
-  tree().StopObserving();
-  index_.Drain(budget);
+  index_.Drain(DrainedBy(budget));
   return ItemCollection::Drain(budget);
 }
 
@@ -172,6 +176,16 @@ void LargeSortedSet::Added(std::string_view item, ItemTree::LeafId leaf) {
 
 void LargeSortedSet::Removed(std::string_view item, ItemTree::LeafId leaf) {
   index_.Remove({HashOf(Scored::MemberOf(item)), leaf});
+}
+
+void LargeSortedSet::Moved(std::string_view items, ItemTree::LeafId from, ItemTree::LeafId to) {
+  // All buckets are fetched before the first is searched, so that their cache misses overlap.
+  absl::InlinedVector<uint32_t, 64> hashes;
+  CompactWalk walk(items);
+  for (CompactItem item; walk.Next(item);)
+    index_.PrefetchHead(hashes.emplace_back(HashOf(Scored::MemberOf(item.bytes))));
+  for (const uint32_t hash : hashes) index_.PrefetchSlots(hash);
+  for (const uint32_t hash : hashes) index_.Move({hash, from}, to);
 }
 
 }  // namespace cloakroom

@@ -51,6 +51,7 @@ class LargeSortedSet final : private ItemTree::Order,
   [[nodiscard]] double KeyOf(std::string_view item) const override;
   void Added(std::string_view item, ItemTree::LeafId leaf) override;
   void Removed(std::string_view item, ItemTree::LeafId leaf) override;
+  void Moved(std::string_view items, ItemTree::LeafId from, ItemTree::LeafId to) override;
 
   const uint64_t seed_;
   MemberIndex index_;

@@ -118,7 +118,7 @@ Result<void> HDel(CommandContext& ctx, Args args, Reply& reply) {
   const size_t deleted = DeleteFields({ctx.db(), key, entry}, args.From(2), ctx.now, ctx.batch);
   if (deleted > 0) {
     ctx.Notify(EventClass::kHash, "hdel", key.bytes);
-    if (deleted == HashSize(*entry, ctx.now)) ctx.Notify(EventClass::kGeneric, "del", key.bytes);
+    if (!HashExceeds(*entry, deleted, ctx.now)) ctx.Notify(EventClass::kGeneric, "del", key.bytes);
   }
   return reply.Integer(static_cast<int64_t>(deleted));
 }

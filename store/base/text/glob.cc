@@ -68,6 +68,7 @@ size_t Glob::memory_bytes() const {
 template <typename Char>
 void Glob::Compile(std::basic_string_view<Char> pattern) {
   std::vector<Toggle> toggles;
+  toggles.reserve(2 * pattern.size());
   parts_.emplace_back();
   while (!pattern.empty()) {
     const auto element = static_cast<uint32_t>(literals_.size());
@@ -101,7 +102,7 @@ void Glob::Compile(std::basic_string_view<Char> pattern) {
       pattern.remove_prefix(1);
     }
   }
-  BuildMasks(toggles);
+  if (!std::ranges::all_of(parts_, &Part::is_literal)) BuildMasks(toggles);
   fallbacks_.resize(literals_.size());
   for (size_t i = 1; i + 1 < parts_.size(); ++i) {
     if (parts_[i].is_literal)

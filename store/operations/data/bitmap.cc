@@ -34,6 +34,9 @@ CLOAKROOM_VECTORIZED uint64_t CountBitsOfBytes(const char* at, size_t size) {
   const char* const end = at + size;
   BitLanes ones{}, twos{}, fours{};
   uint64_t count = 0;
+  // Vectors that straddle two cache lines would take a sixth longer.
+  for (; at != end && reinterpret_cast<uintptr_t>(at) % sizeof(BitLanes) != 0; ++at)
+    count += static_cast<uint64_t>(std::popcount(static_cast<uint8_t>(*at)));
   while (end - at >= static_cast<ptrdiff_t>(8 * sizeof(BitLanes))) {
     BitLanes read[2], pairs[4], quads[2], eights;
 #pragma GCC unroll 4

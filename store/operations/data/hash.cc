@@ -66,7 +66,7 @@ size_t DeleteFields(const LocatedKey& at, std::span<const std::string_view> fiel
   for (size_t i = 0; i < fields.size(); ++i) {
     if (occurrences.IsFirst(i) && HashGet(*at.entry, fields[i], now)) found.push_back(fields[i]);
   }
-  if (found.size() == HashSize(*at.entry, now)) {
+  if (!HashExceeds(*at.entry, found.size(), now)) {
     batch.Delete(at.db, at.key);
   } else {
     batch.HashDelete(at.db, at.key, found);

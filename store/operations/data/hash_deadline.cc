@@ -18,7 +18,7 @@ void EndFields(const LocatedKey& at, std::span<const std::string_view> fields, T
                WriteBatch& batch, FieldChanges& changes) {
   const size_t deleted = DeleteFields(at, fields, now, batch);
   changes.deleted = true;
-  changes.key_ends = at.entry == nullptr || deleted == HashSize(*at.entry, now);
+  changes.key_ends = at.entry == nullptr || !HashExceeds(*at.entry, deleted, now);
 }
 
 }  // namespace

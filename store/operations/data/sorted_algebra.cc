@@ -1,9 +1,10 @@
 #include "store/operations/data/sorted_algebra.h"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
 #include <cmath>
 #include <optional>
-#include <unordered_map>
 
 #include "store/base/hash.h"
 #include "store/collections/set_value.h"
@@ -13,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-using MemberPlaces = std::unordered_map<std::string_view, size_t, KeyedHash>;
+using MemberPlaces = absl::flat_hash_map<std::string_view, size_t, KeyedHash>;
 
 bool IsPlainSet(const WeightedSet& set) {
   return set.entry != nullptr && set.entry->type() == ValueType::kSet;

@@ -1,8 +1,9 @@
 #include "store/operations/data/sorted_set.h"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
 #include <cmath>
-#include <unordered_map>
 #include <unordered_set>
 
 #include "store/base/hash.h"
@@ -85,8 +86,8 @@ Result<ScoresPut> PutScores(const LocatedKey& at, std::span<const Scored> member
     return put;
   }
   // Track pending scores, because a member may be repeated and the batch is not applied yet.
-  std::unordered_map<std::string_view, size_t, KeyedHash> places(members.size(),
-                                                                 KeyedHash{at.key.position.hash});
+  absl::flat_hash_map<std::string_view, size_t, KeyedHash> places(members.size(),
+                                                                  KeyedHash{at.key.position.hash});
   std::vector<Scored> changes;
   for (Scored next : members) {
     const auto place = places.find(next.member);
