@@ -147,6 +147,7 @@ enum class Joint : uint8_t { kOptional, kRequired, kOr, kAnd, kAndMaybe };
   X(Before, before, UnixTime("BEFORE unix-time-milliseconds"))                        \
   X(Agent, agent, Text("AGENT pattern", kShown))                                      \
   X(Label, label, Text("LABEL text", kHidesAllThatFollows))                           \
+  X(Acting, acting, Flag("ACTING"))                                                   \
   X(Ended, ended, Flag("ENDED"))                                                      \
   X(Logins, logins, Flag("LOGINS"))                                                   \
   X(WithCut, with_cut, Flag("WITHCUT"))                                               \

@@ -32,12 +32,13 @@ using SessionList = Command<"ns user", Cursor, Count, Current>;
 using SessionRead = Command<"ns user handle">;
 using SessionUpdate =
     Command<"ns user", Required<All>, Or<Handle>, AndMaybe<IfVer>, Del, Meta, Fields>;
-using SessionScan =
-    Command<"ns", Cursor, Count, All, Ended, Or<Logins>, Ip, Before, SinceTime, Agent, Meta, Label>;
+using SessionScan = Command<"ns", Cursor, Count, All, Ended, Or<Logins>, Ip, Before, SinceTime,
+                            Agent, Meta, Acting, Label>;
 using SessionRevoke =
     Command<"ns user", Required<All>, Or<Handles>, Except, Or<ExceptHandle>, NoSync, Detail>;
 using SessionRevokeAll = Command<"ns", Detail>;
-using SessionRevokeMatch = Command<"ns", Cursor, Count, Ip, Before, SinceTime, Agent, Meta, Detail>;
+using SessionRevokeMatch =
+    Command<"ns", Cursor, Count, Ip, Before, SinceTime, Agent, Meta, Acting, Detail>;
 using SessionBlock = Command<"ns user", For, Reason>;
 using SessionUnblock = Command<"ns user">;
 using SessionBlocked = Command<"ns", User, Cursor, Count>;
@@ -54,7 +55,7 @@ using OfAuthTime = Values<AuthAt, AuthAge>;
 using OfNewSession = Values<Idle, Abs, AuthAt, AuthAge, Max, Meta, Fields>;
 using OfChange = Values<IfVer, Since, Unchanged, Del, Meta, Fields, Idle, Abs, Logout>;
 using OfDevice = Values<Device, ReportOnly, From>;
-using OfSearch = Values<Cursor, Count, Logins, Ip, Before, SinceTime, Agent, Meta, Label>;
+using OfSearch = Values<Cursor, Count, Logins, Ip, Before, SinceTime, Agent, Meta, Acting, Label>;
 using ForOtherShards = Values<AuthAt, AuthAge, Max, User, To, Except, Ns>;
 
 }  // namespace cloakroom::opt

@@ -40,7 +40,8 @@ Result<SessionMatch> MatchOf(const CommandContext& ctx, const opt::OfSearch& opt
                            .since = in_store_time(options.since),
                            .agent = options.agent,
                            .label = options.label,
-                           .meta = ListOf(options.meta)});
+                           .meta = ListOf(options.meta),
+                           .acting = options.acting});
 }
 
 Result<uint64_t> PositionIn(const opt::Cursor& option) {
@@ -166,9 +167,9 @@ Result<void> SessionRevokeMatch(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionRevokeMatch::Parse(args));
   TRY(const SessionMatch match, MatchOf(ctx, options));
   if (match.empty())
-    return Fail(
-        Code::kInvalid,
-        "IP, BEFORE, SINCE, AGENT or META is required. To end all sessions, use SESSION.REVOKEALL");
+    return Fail(Code::kInvalid,
+                "IP, BEFORE, SINCE, AGENT, META or ACTING is required. To end all sessions, use "
+                "SESSION.REVOKEALL");
   TRY(const std::string by, RevokerOf(ctx, options));
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], ""));
   if (!is_complete) return ReplyEnded(0, false, reply);

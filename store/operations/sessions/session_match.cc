@@ -46,6 +46,7 @@ Result<SessionMatch> SessionMatch::Of(const Conditions& conditions) {
   match.before_ = conditions.before;
   match.since_ = conditions.since;
   match.meta_ = conditions.meta;
+  match.acting_ = conditions.acting;
   return match;
 }
 
@@ -86,13 +87,14 @@ void SessionMatch::Test(std::string_view name, std::string_view value, Met& met)
   if (label_ && name == kUserLabelMeta && value.size() <= kLabelBytesMax &&
       FoldLabel(value).find(*label_) != std::string::npos)
     ++met.count;
+  if (acting_ && name == kActingAsMeta && !value.empty()) ++met.count;
   for (size_t i = 0; i < meta_.size(); i += 2)
     if (name == meta_[i] && value == meta_[i + 1]) ++met.count;
 }
 
 bool SessionMatch::IsComplete(const Met& met) const {
   return (!ip_ || met.has_address) &&
-         met.count == (agent_ ? 1 : 0) + (label_ ? 1 : 0) + meta_.size() / 2;
+         met.count == (agent_ ? 1 : 0) + (label_ ? 1 : 0) + (acting_ ? 1 : 0) + meta_.size() / 2;
 }
 
 }  // namespace cloakroom

@@ -26,6 +26,7 @@ class SessionMatch {
     std::optional<std::string_view> agent{};  // a pattern for the meta `agent`, in any case
     std::optional<std::string_view> label{};  // a part of the meta `user_label`, in any case
     StringSpan meta{};                        // names and their exact values
+    bool acting = false;                      // the meta `acting_as` is not empty
   };
 
   /// `conditions.meta` must outlive the result.
@@ -45,7 +46,9 @@ class SessionMatch {
     bool has_address = false;
   };
 
-  [[nodiscard]] bool reads_meta() const { return ip_ || agent_ || label_ || !meta_.empty(); }
+  [[nodiscard]] bool reads_meta() const {
+    return ip_ || agent_ || label_ || acting_ || !meta_.empty();
+  }
   [[nodiscard]] bool IsInPeriod(TimeMs login) const;
   [[nodiscard]] bool HasAddress(std::string_view name, std::string_view value) const;
   void Test(std::string_view name, std::string_view value, Met& met) const;
@@ -57,6 +60,7 @@ class SessionMatch {
   std::optional<Glob> agent_;
   std::optional<std::string> label_;  // folded
   StringSpan meta_;
+  bool acting_ = false;
 };
 
 }  // namespace cloakroom
