@@ -90,9 +90,8 @@ std::string Supersession::DescribeStranger(const PeerAddress& from,
     advice = ", which is the old one: this cluster was promoted from it. Stop its nodes";
   else if (PromotedFrom(known) == message.cluster)
     advice =
-        ", which is the old one, and keeps serving. After a rehearsal, stop this cluster. "
-        "Otherwise "
-        "stop that one";
+        ", which is the old one, and keeps serving. Clients must use only one of the two. After a "
+        "rehearsal, stop the promoted nodes";
   else if (IsPromotionRejected(known, message.cluster))
     advice =
         ", whose promotion was rejected. Stop its nodes, and start them with empty directories";
@@ -100,8 +99,8 @@ std::string Supersession::DescribeStranger(const PeerAddress& from,
     advice = ", which has superseded this one. Stop this cluster";
   else if (IsStandby(known, message.from))
     advice =
-        ", which was promoted from this one, so this cluster is the old one. After a rehearsal, "
-        "start that node with an empty directory. Otherwise stop this cluster";
+        ", which was promoted from a standby of this one. This cluster keeps serving. After a "
+        "rehearsal, stop that node, and start it with an empty directory";
   return fmt::format("The node at {}:{} belongs to another cluster, {:016x}{}", from.host,
                      from.port, message.cluster, advice);
 }
