@@ -134,17 +134,18 @@ file(GLOB_RECURSE store_files CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} s
 file(GLOB_RECURSE server_files CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} redis_compat/*.cc)
 # The units start in this order, which keeps two cores busy until the end. The first one does not
 # wait for the precompiled headers.
-set(frequent
-    "modules/(data|rows|sessions|server/(connection|info[.]|pubsub|scripting|transactions))")
+set(data "modules/(data|server/(connection|info[.]|pubsub|scripting|transactions))")
+set(sessions "modules/(rows|sessions)/")
 cloakroom_unit(store control cold "(cluster/failover|cluster/node|merge|restore)/")
 set_target_properties(store_control PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 cloakroom_unit(store core hot
                "(base|cluster/ring|collections|hyperloglog|keyspace|op|operations|sessions|shard|table|uv|wal)/")
 cloakroom_unit(store files_and_nodes warm ".")
-cloakroom_unit(server control cold "(cluster|config|http|jobs|migrate|modules)/" "${frequent}")
+cloakroom_unit(server control cold "(cluster|config|http|jobs|migrate|modules)/" "${data}|${sessions}")
 cloakroom_unit(server requests hot "(acl|command|connections|dispatch|events|resp|routing|tracking)/")
-cloakroom_unit(server commands hot "${frequent}")
-cloakroom_unit(server services warm ".*/")
+cloakroom_unit(server data_commands hot "${data}")
+cloakroom_unit(server services warm ".*/" "process/|${sessions}")
+cloakroom_unit(server session_commands hot "${sessions}")
 cloakroom_unit(server process cold ".")
 
 # The linker takes an inline function from the first unit that has it, so hot units come first.

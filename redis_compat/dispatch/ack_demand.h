@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "redis_compat/dispatch/undelivered_token.h"
+#include "redis_compat/dispatch/sessions/undelivered_token.h"
 #include "store/cluster/rows/delivery.h"
 #include "store/op/session_policy.h"
 #include "store/shard/shard.h"

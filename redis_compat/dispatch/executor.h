@@ -11,9 +11,9 @@
 #include "redis_compat/dispatch/buffer_budget.h"
 #include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/command_meter.h"
-#include "redis_compat/dispatch/first_uses.h"
-#include "redis_compat/dispatch/proof_limiter.h"
 #include "redis_compat/dispatch/services.h"
+#include "redis_compat/dispatch/sessions/first_uses.h"
+#include "redis_compat/dispatch/sessions/proof_limiter.h"
 #include "redis_compat/dispatch/transactions.h"
 #include "store/table/shared_value.h"
 

@@ -100,7 +100,8 @@ MAY_INCLUDE = {
                                   "store/cluster/renames", "store/hyperloglog",
                                   "store/cluster/rows", "store/cluster/logins"],
     "redis_compat/modules/sessions": [*COMMANDS, *STATE, "store/operations", "store/cluster/logins",
-                                      "redis_compat/dispatch/late_revocation.h", "store/rows"],
+                                      "redis_compat/dispatch/sessions/late_revocation.h",
+                                      "store/rows"],
     "redis_compat/modules/rows": [*COMMANDS, *STATE, "redis_compat/modules/sessions", "store/rows",
                                   "store/operations", "store/cluster/rows", "store/cluster/logins"],
     "redis_compat/modules/cluster": [*COMMANDS, "store/cluster/topology", "store/cluster/logins",
@@ -172,8 +173,6 @@ MAY_INCLUDE = {
                             "store/cluster/topology", "store/persistence", "store/replication",
                             "store/cluster/rows", "store/shard", "store/env",
                             "store/keyspace/restore_mark.h"],
-    "redis_compat": ["redis_compat/config/settings.h", "store/uv/line_writer.h",
-                     "store/uv/uv_clock.h", "store/env/scheduler.h"],
     "client": [],
     "client/cli": ["client", "client/cli/table", "store/cluster/ring", "redis_compat/resp",
                    "client/cli/copy_in", "client/cli/shell", "client/cli/format",
@@ -211,6 +210,7 @@ PARTS = {
     "store/sessions": ["value"],
     "store/operations": ["data", "sessions"],
     "redis_compat/command": ["cluster"],
+    "redis_compat/dispatch": ["sessions"],
     "redis_compat/connections": ["buffers", "listening"],
     "client": ["cpp", "cpp/include/client"],
     "client/cli": ["cluster", "commands", "ring"],
@@ -218,10 +218,7 @@ PARTS = {
 }
 LAYER_OF = {f"{layer}/{part}": layer for layer, parts in PARTS.items() for part in parts}
 # The one place where uv and the server meet.
-ASSEMBLY = ["redis_compat/main.cc", "redis_compat/command_line.h", "redis_compat/command_line.cc",
-            "redis_compat/data_files.h", "redis_compat/data_files.cc",
-            "redis_compat/first_state.h", "redis_compat/first_state.cc",
-            "redis_compat/merge_backups.h", "redis_compat/merge_backups.cc"]
+ASSEMBLY = ("redis_compat/main.cc", "redis_compat/process/")
 
 # Which folder may see a library of the machine or of others.
 LIBRARY_HOME = {
@@ -329,7 +326,7 @@ def listed_paths(text):
 
 def check_includes(path, text):
     """Layers include only downward, as the table says."""
-    if path in ASSEMBLY:
+    if path.startswith(ASSEMBLY):
         return
     folder = _layer(path)
     if folder not in MAY_INCLUDE:

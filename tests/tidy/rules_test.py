@@ -83,7 +83,8 @@ class IncludesTest(unittest.TestCase):
 
     def test_a_folder_outside_the_table_is_found(self):
         self.assertEqual(len(self.found("store/other/a.cc")), 1)
-        self.assertEqual(self.found("redis_compat/log_file.cc"), [])
+        self.assertEqual(self.found("redis_compat/process/log_file.cc"), [])
+        self.assertEqual(len(self.found("redis_compat/beside_main.cc")), 1)
 
 
 class MachineTest(unittest.TestCase):

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/dispatch/undelivered_token.h"
+#include "redis_compat/dispatch/sessions/undelivered_token.h"
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
 #include "store/cluster/rows/delivery.h"

@@ -31,7 +31,8 @@ namespace cloakroom {
 /// Waits until no session of `tokens` is moving out of this shard. Returns false after a timeout.
 [[nodiscard]] Result<bool> AwaitDepartures(CommandContext& ctx, StringSpan tokens);
 
-/// See dispatch/late_revocation.h. Returns true if it has replied and marked the client to close.
+/// See dispatch/sessions/late_revocation.h. Returns true if it has replied and marked the client to
+/// close.
 [[nodiscard]] bool AsksToConfirm(CommandContext& ctx, std::string_view ns, std::string_view user,
                                  Reply& reply);
 

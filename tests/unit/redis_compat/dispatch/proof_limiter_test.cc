@@ -1,4 +1,4 @@
-#include "redis_compat/dispatch/proof_limiter.h"
+#include "redis_compat/dispatch/sessions/proof_limiter.h"
 
 #include <gtest/gtest.h>
 

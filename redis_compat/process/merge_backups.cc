@@ -1,4 +1,4 @@
-#include "redis_compat/merge_backups.h"
+#include "redis_compat/process/merge_backups.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>

@@ -1,4 +1,4 @@
-#include "redis_compat/dispatch/late_revocation.h"
+#include "redis_compat/dispatch/sessions/late_revocation.h"
 
 #include <algorithm>
 

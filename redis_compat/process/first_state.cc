@@ -1,4 +1,4 @@
-#include "redis_compat/first_state.h"
+#include "redis_compat/process/first_state.h"
 
 #include <sys/stat.h>
 
@@ -13,8 +13,8 @@
 
 #include "redis_compat/cluster/prepare_rollback.h"
 #include "redis_compat/config/config_file.h"
-#include "redis_compat/merge_backups.h"
 #include "redis_compat/migrate/aof_files.h"
+#include "redis_compat/process/merge_backups.h"
 #include "store/base/log.h"
 #include "store/cluster/topology/vote_file.h"
 #include "store/persistence/rollback_mark.h"

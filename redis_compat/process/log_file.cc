@@ -1,4 +1,4 @@
-#include "redis_compat/log_file.h"
+#include "redis_compat/process/log_file.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>

@@ -7,7 +7,7 @@
 
 #include "redis_compat/command/registry.h"
 #include "redis_compat/config/config_reader.h"
-#include "redis_compat/data_files.h"
+#include "redis_compat/process/data_files.h"
 #include "redis_compat/server/server_setup.h"
 #include "store/base/result.h"
 

@@ -1,4 +1,4 @@
-#include "redis_compat/command_line.h"
+#include "redis_compat/process/command_line.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,10 +1,10 @@
-#include "redis_compat/data_files.h"
+#include "redis_compat/process/data_files.h"
 
 #include <cstdio>
 #include <utility>
 
 #include "redis_compat/jobs/dump_saves.h"
-#include "redis_compat/merge_backups.h"
+#include "redis_compat/process/merge_backups.h"
 #include "store/base/format.h"
 #include "store/base/log.h"
 #include "store/base/text/utf8.h"

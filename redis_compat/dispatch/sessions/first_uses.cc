@@ -1,4 +1,4 @@
-#include "redis_compat/dispatch/first_uses.h"
+#include "redis_compat/dispatch/sessions/first_uses.h"
 
 #include "store/op/op_reader.h"
 #include "store/op/session_op.h"

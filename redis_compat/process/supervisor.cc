@@ -1,4 +1,4 @@
-#include "redis_compat/supervisor.h"
+#include "redis_compat/process/supervisor.h"
 
 #include <sys/socket.h>
 #include <sys/un.h>

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "redis_compat/config/settings.h"
-#include "redis_compat/data_files.h"
+#include "redis_compat/process/data_files.h"
 #include "store/base/result.h"
 #include "store/env/disk.h"
 #include "store/persistence/persistence.h"
