@@ -304,8 +304,7 @@ class Node(NodeCase):
 
     def test_each_example_that_sets_up_a_store_names_a_lifetime(self):
         pages = [servers.ROOT / "README.md", *PAGES.parent.rglob("*.md"),
-                 *CLIENT.glob("*/README.md"), CLIENT / "node/lib/core/README.md",
-                 CLIENT / "python/cloakroom/CORE.md"]
+                 *CLIENT.glob("*/README.md"), CLIENT / "node/lib/core/README.md"]
         self.assertEqual([(page.name, block) for page in pages
                           for block in blocks(page.read_text("utf-8"))
                           if re.search(SET_UP, block) and not re.search(LIFETIME, block)], [])

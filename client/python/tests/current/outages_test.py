@@ -16,8 +16,7 @@ from clients import result
 
 from cloakroom import AsyncSessions, Sessions, _attempts, _wire, any_node
 
-PAGES = "".join((pathlib.Path(__file__).parents[2] / page).read_text()
-                for page in ("README.md", "cloakroom/CORE.md"))
+README = (pathlib.Path(__file__).parents[2] / "README.md").read_text()
 BURST = 150
 
 
@@ -32,7 +31,7 @@ class OutagesTest(unittest.IsolatedAsyncioTestCase):
             self.token = Sessions(client, "shop").cloakroom.login("ana")
 
     def clients(self, timeout_s=10):
-        lines = set(re.findall(r"^client = (redis\..*)", PAGES, re.M))
+        lines = set(re.findall(r"^client = (redis\..*)", README, re.M))
         self.assertEqual(len(lines), 2)
         made = [eval(line.replace("6379", str(self.server.port)).replace("=10", f"={timeout_s}"))
                 for line in lines]
