@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures cloakroom-server side by side with Valkey and Redis, for docs/performance.md."""
+"""Measures cloakroom-server side by side with Valkey and Redis, for bench/RESULTS.md."""
 
 import argparse
 import fcntl
@@ -53,7 +53,7 @@ ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 3
 # The page compares with both of these, in this version or a later one.
 PUBLISHED_PEERS = {"Valkey": (9, 1), "Redis": (8, 0)}
-REPORT = peers.ROOT / "docs" / "performance.md"
+REPORT = peers.ROOT / "bench" / "RESULTS.md"
 ASIDE = peers.ROOT / "build" / "bench" / "figures.md"
 
 
@@ -74,7 +74,7 @@ def parse_arguments(arguments):
                         help="fraction of the entries and requests, for a quick look (default 1)")
     parser.add_argument("--out", type=pathlib.Path,
                         help="the page for the figures, with the raw results beside it (default: "
-                             "docs/performance.md, or build/bench/figures.md for a quick look, old "
+                             "bench/RESULTS.md, or build/bench/figures.md for a quick look, old "
                              "peers or a tree with changes; raw results in build/bench)")
     parser.add_argument("--quiet", action="store_true", help="print the figures only")
     options = parser.parse_args(arguments)
@@ -116,17 +116,17 @@ def parse_arguments(arguments):
 
 
 def unfit_for_report(scale, compared):
-    """Why the figures must not go into docs/performance.md; empty when they may."""
+    """Why the figures must not go into bench/RESULTS.md; empty when they may."""
     if scale != 1:
-        return f"--scale {scale:g}: docs/performance.md keeps figures of full size only"
+        return f"--scale {scale:g}: bench/RESULTS.md keeps figures of full size only"
     found = re.findall(r"(\w+) server v=(\d+)\.(\d+)", " ".join(compared))
     for product, least in PUBLISHED_PEERS.items():
         if not any(name == product and (int(major), int(minor)) >= least
                    for name, major, minor in found):
-            return (f"docs/performance.md compares with {product} {least[0]}.{least[1]} or later: "
+            return (f"bench/RESULTS.md compares with {product} {least[0]}.{least[1]} or later: "
                     f"install micromamba, or pass --peer {product.lower()}=BINARY")
     if wrong := results.unfit_tree(peers.ROOT):
-        return f"{wrong}: docs/performance.md only takes figures from an unchanged commit of main"
+        return f"{wrong}: bench/RESULTS.md only takes figures from an unchanged commit of main"
     return ""
 
 

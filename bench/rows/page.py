@@ -93,12 +93,12 @@ def setup_in(text: str) -> list[str]:
 
 
 def pages_with_tables(page: pathlib.Path) -> list[pathlib.Path]:
-    """Where a row's own table may stand: in the folder of `page`, in bench, or beside the store's
-    code."""
+    """Where a row's own table may stand: in the folder of `page`. If that is bench, also in docs
+    or beside the store's code."""
     root = page.parent.parent
-    code = ([*root.glob("bench/*.md"), *root.glob("store/**/*.md")] if page.parent.name == "docs"
-            else [])
-    return sorted({*page.parent.glob("*.md"), *code})
+    others = ([*root.glob("docs/*.md"), *root.glob("store/**/*.md")] if page.parent.name == "bench"
+              else [])
+    return sorted({*page.parent.glob("*.md"), *others})
 
 
 def write_table(page: pathlib.Path, row: Row, table: str, stored: Stored) -> None:
@@ -130,5 +130,5 @@ def write(page: pathlib.Path, row: Row, rows: list[Row], stored: Stored,
         text = SETUP.sub(lambda _: f"{USUAL}{'; '.join(setup_of(stored))}.\n", text)
     begin, end = place_of(text, row, rows)
     page.write_text(text[:begin] + lines_of(row, stored, text) + text[end:], "utf-8")
-    if f"(plots/{row.name}.svg)" in text:
-        results.draw(page.parent / "plots", stored)
+    if plot := re.search(rf"\]\(([\w./]*plots)/{re.escape(row.name)}\.svg\)", text):
+        results.draw(page.parent / plot[1], stored)

@@ -8,7 +8,7 @@ import figures
 from peers import BASELINE, BUILDS, OURS
 
 # What a run of rows writes itself: rows measured one after another need no commit in between.
-OWN_FILES = (":!docs/*.md", ":!docs/plots")
+OWN_FILES = (":!bench/*.md", ":!docs/*.md", ":!docs/plots", ":!store/*.md")
 
 
 def git(root, *words):

@@ -344,11 +344,13 @@ class Tool(unittest.TestCase):
 
 
 class Page(unittest.TestCase):
-    """Rows are written into a copy of docs/performance.md."""
+    """Rows are written into a copy of bench/RESULTS.md."""
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.page = pathlib.Path(shutil.copy(bench.REPORT, self.folder))
+        for name in ("bench", "docs"):
+            (self.folder / name).mkdir()
+        self.page = pathlib.Path(shutil.copy(bench.REPORT, self.folder / "bench"))
         self.rows = {row.name: row for row in bench.ROWS}
 
     def write(self, name, rows=bench.ROWS, kernel="k", measures_all=False, **others):
@@ -404,13 +406,13 @@ class Page(unittest.TestCase):
         text = self.write("new", [first, dataclasses.replace(first, name="new")])
         self.assertRegex(text, r"\*\*get-p16\*\*.*\n.*\n\| \*\*new\*\*.*\n.*\n\| \*\*set-p16")
 
-    def test_only_the_plots_that_the_page_shows_are_drawn_beside_it(self):
+    def test_only_the_plots_that_the_page_shows_are_drawn(self):
         self.write("image")
         self.write("full-sync")
-        self.assertEqual(os.listdir(self.folder / "plots"), ["image.svg"])
+        self.assertEqual(os.listdir(self.folder / "docs" / "plots"), ["image.svg"])
 
     def test_a_table_of_its_own_goes_between_its_marks_in_any_page(self):
-        other = self.folder / "other.md"
+        other = self.folder / "docs" / "other.md"
         other.write_text("a\n<!-- bench get-p1 -->\nold\n<!-- end -->\nz\n", "utf-8")
         before = self.page.read_text("utf-8")
         row = dataclasses.replace(self.rows["get-p1"], table=lambda _: "new\n")
@@ -622,14 +624,16 @@ class Orchestrator(unittest.TestCase):
 
             self.assertEqual(results.unfit_tree(folder), "", "an unpacked archive")
             git("init", "-q", "-b", "main")
-            for name in ("code", "docs/performance.md"):
+            pages = ("bench/RESULTS.md", "docs/performance.md", "store/rows/FRIENDSHIPS.md")
+            for name in ("code", *pages):
                 path = pathlib.Path(folder, name)
-                path.parent.mkdir(exist_ok=True)
+                path.parent.mkdir(parents=True, exist_ok=True)
                 path.write_text("1", "utf-8")
             git("add", ".")
             git("commit", "-q", "-m", "one")
             self.assertEqual(results.unfit_tree(folder), "")
-            pathlib.Path(folder, "docs/performance.md").write_text("2", "utf-8")
+            for name in pages:
+                pathlib.Path(folder, name).write_text("2", "utf-8")
             self.assertEqual(results.unfit_tree(folder), "", "its own figures do not count")
             pathlib.Path(folder, "code").write_text("2", "utf-8")
             self.assertIn("-dirty", results.unfit_tree(folder))
