@@ -1,4 +1,4 @@
-"""The site of ../walks/SITES.md, with Django's own views for logins, logouts and passwords."""
+"""The site of ../walks/README.md, with Django's own views for logins, logouts and passwords."""
 
 import os
 import socket

@@ -1,4 +1,4 @@
-"""The application of ../CONTRACT.md in Django, with django.contrib.auth."""
+"""The application of ../PROTOCOL.md in Django, with django.contrib.auth."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-// The site of ../walks/SITES.md, with Passport, which knows no passwords.
+// The site of ../walks/README.md, with Passport, which knows no passwords.
 'use strict';
 const { once } = require('node:events');
 const net = require('node:net');

@@ -1,4 +1,4 @@
-// An Express site with Passport, as ../CONTRACT.md describes it.
+// An Express site with Passport, as ../PROTOCOL.md describes it.
 'use strict';
 const { once } = require('node:events');
 const net = require('node:net');

@@ -1,4 +1,4 @@
-// The sockets of ../CONTRACT.md, with ws and with Socket.IO.
+// The sockets of ../PROTOCOL.md, with ws and with Socket.IO.
 'use strict';
 const { promisify } = require('node:util');
 const { Server } = require('socket.io');

@@ -1,4 +1,4 @@
-"""The application of ../CONTRACT.md in FastAPI."""
+"""The application of ../PROTOCOL.md in FastAPI."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-// The site of ../walks/SITES.md. The usual store is that of @fastify/session.
+// The site of ../walks/README.md. The usual store is that of @fastify/session.
 'use strict';
 const { once } = require('node:events');
 const fs = require('node:fs');

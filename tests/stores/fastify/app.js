@@ -1,4 +1,4 @@
-// A Fastify site, as ../CONTRACT.md describes it.
+// A Fastify site, as ../PROTOCOL.md describes it.
 'use strict';
 const cloakroom = require('cloakroom-session/fastify');
 const fastify = require('fastify');

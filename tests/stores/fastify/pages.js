@@ -1,4 +1,4 @@
-// The paths of ../CONTRACT.md on a session of cloakroom-session/core. Hono's site uses them too.
+// The paths of ../PROTOCOL.md on a session of cloakroom-session/core. Hono's site uses them too.
 'use strict';
 const { once } = require('node:events');
 const net = require('node:net');

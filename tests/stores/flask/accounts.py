@@ -1,4 +1,4 @@
-"""The site of ../walks/SITES.md, with Flask-Login, which knows no passwords."""
+"""The site of ../walks/README.md, with Flask-Login, which knows no passwords."""
 
 import logging
 import os

@@ -1,4 +1,4 @@
-"""The application of ../CONTRACT.md in Flask, with Flask-Login."""
+"""The application of ../PROTOCOL.md in Flask, with Flask-Login."""
 
 import json
 import logging

@@ -1,6 +1,6 @@
 package main
 
-// The site of ../walks/SITES.md. The usual store is scs with its Redis store.
+// The site of ../walks/README.md. The usual store is scs with its Redis store.
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-// The applications of ../CONTRACT.md in Go. The argument names one: go (the managed store), scs,
+// The applications of ../PROTOCOL.md in Go. The argument names one: go (the managed store), scs,
 // gorilla, gin or echo. `accounts` is the site of the walks, `bench` that of the benchmark, and
 // `service` takes the calls of three_languages_test.py.
 package main

@@ -1,6 +1,6 @@
 package main
 
-// The pages of ../CONTRACT.md, for all libraries.
+// The pages of ../PROTOCOL.md, for all libraries.
 
 import (
 	"context"

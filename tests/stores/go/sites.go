@@ -1,6 +1,6 @@
 package main
 
-// The set-up of the stores for ../CONTRACT.md.
+// The set-up of the stores for ../PROTOCOL.md.
 
 import (
 	"context"

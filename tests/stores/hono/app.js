@@ -1,4 +1,4 @@
-// A Hono site, as ../CONTRACT.md describes it.
+// A Hono site, as ../PROTOCOL.md describes it.
 'use strict';
 const { serve } = require('@hono/node-server');
 const { cloakroom } = require('cloakroom-session/hono');

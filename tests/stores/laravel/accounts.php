@@ -2,7 +2,7 @@
 
 declare(strict_types=1);
 
-// The site of ../walks/SITES.md, with Laravel's guard, its "remember me" cookie and AuthenticateSession.
+// The site of ../walks/README.md, with Laravel's guard, its "remember me" cookie and AuthenticateSession.
 
 use Illuminate\Auth\AuthenticationException;
 use Illuminate\Auth\Events\Validated;

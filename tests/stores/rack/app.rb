@@ -9,7 +9,7 @@ require "warden"
 require "webrick"
 require_relative "calls"
 
-# The paths of ../CONTRACT.md, with Rack and Warden.
+# The paths of ../PROTOCOL.md, with Rack and Warden.
 class Site
   def self.call(env) = new(env).respond
 

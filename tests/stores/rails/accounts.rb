@@ -14,7 +14,7 @@ require Rack.release >= "3" ? "rackup" : "rack/handler"
 ENV["DATABASE_URL"] = "sqlite3:#{ENV.fetch("USERS")}/site.db?pool=8"
 KEY, *PREVIOUS_KEYS = ENV.fetch("SECRET_KEYS").split(",")
 
-# The site of ../walks/SITES.md, with the controllers of Devise.
+# The site of ../walks/README.md, with the controllers of Devise.
 class Site < Rails::Application
   config.load_defaults Rails::VERSION::STRING.to_f
   config.root = Dir.pwd

@@ -23,7 +23,7 @@ class PoolStore < Rack::Session::Pool
   def set_cookie(request, _response, cookie) = request.cookie_jar[key] = cookie
 end
 
-# The paths of ../CONTRACT.md, with Rails and Warden.
+# The paths of ../PROTOCOL.md, with Rails and Warden.
 class Shop < Rails::Application
   config.load_defaults 6.1
   config.root = Dir.pwd

@@ -15,7 +15,7 @@ use Symfony\Component\HttpFoundation\Session\Storage\Handler\RedisSessionHandler
 use Symfony\Component\Routing\Loader\Configurator\RoutingConfigurator;
 use Symfony\Component\Security\Core\User\InMemoryUser;
 
-/** The site of ../walks/SITES.md, with Symfony's `form_login`, `logout` and `remember_me`. */
+/** The site of ../walks/README.md, with Symfony's `form_login`, `logout` and `remember_me`. */
 final class Accounts extends \Symfony\Component\HttpKernel\Kernel
 {
     use MicroKernelTrait;

@@ -16,7 +16,7 @@ use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInt
 use Symfony\Component\Security\Core\Authentication\Token\SwitchUserToken;
 use Symfony\Component\Security\Http\Authentication\UserAuthenticatorInterface;
 
-/** The paths of ../CONTRACT.md, and the calls of api.py. */
+/** The paths of ../PROTOCOL.md, and the calls of api.py. */
 final class Pages implements EventSubscriberInterface
 {
     public function __construct(

@@ -19,7 +19,7 @@ import org.springframework.security.crypto.password.PasswordEncoder;
 import org.springframework.security.web.SecurityFilterChain;
 import org.springframework.security.web.csrf.HttpSessionCsrfTokenRepository;
 
-/** The site of ../../walks/SITES.md, with Spring Security's form, logout and "remember me". */
+/** The site of ../../walks/README.md, with Spring Security's form, logout and "remember me". */
 @SpringBootConfiguration(proxyBeanMethods = false)
 @EnableAutoConfiguration
 @Import(AccountPages.class)

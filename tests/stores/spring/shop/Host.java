@@ -13,7 +13,7 @@ import org.springframework.boot.json.JsonParserFactory;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.core.NestedExceptionUtils;
 
-/** Starts and stops applications as its input asks. ../../CONTRACT.md describes both. */
+/** Starts and stops applications as its input asks. ../../PROTOCOL.md describes both. */
 public final class Host {
   private Host() {}
 

@@ -26,7 +26,7 @@ import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.ModelAttribute;
 import org.springframework.web.bind.annotation.RestController;
 
-/** The paths of ../../CONTRACT.md, but for those in Options.java. */
+/** The paths of ../../PROTOCOL.md, but for those in Options.java. */
 @RestController
 class Pages {
   static final String IMPERSONATOR = "impersonator";

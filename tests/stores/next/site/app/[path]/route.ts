@@ -1,4 +1,4 @@
-// The paths of CONTRACT.md.
+// The paths of PROTOCOL.md.
 import type { NextRequest } from 'next/server';
 import { pass } from '@/lib/gate';
 import { answer, report } from '@/lib/pages';
