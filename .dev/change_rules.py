@@ -123,7 +123,7 @@ RULES = (
     Rule("the soak test follows it", r"docs/(production|recipes|incidents)\.md",
          "long:soak service"),
     Rule("the chart's tests check its commands", r"docs/kubernetes\.md", "chart"),
-    Rule("it lists the alerts", r"docs/operations\.md docker/MONITORING\.md", "users"),
+    Rule("it lists the alerts", r"docs/(operations|standby-region)\.md", "users"),
     Rule("the queues' tests use its account", r"docs/queues\.md", "users"),
     Rule("it has benchmark tables", r"docs/(performance|sharding)\.md store/rows/FRIENDSHIPS\.md",
          "long:bench"),

@@ -244,7 +244,7 @@ class Render(unittest.TestCase):
 
     # Helm gives up after 5 minutes by default, which a rollout can exceed.
     def test_helm_commands_in_the_manual_have_a_timeout(self) -> None:
-        for page in (CHART.parents[1] / "docs/kubernetes.md", CHART / "SPECIAL_CASES.md"):
+        for page in (CHART.parents[1] / "docs/kubernetes.md", CHART / "README.md"):
             text = page.read_text("utf-8").replace("\\\n", "")
             for command in re.findall(r"helm (?:install|upgrade|rollback) [^`\n]+", text):
                 self.assertRegex(command, "--timeout (30m|1h)")

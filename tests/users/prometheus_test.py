@@ -182,7 +182,6 @@ class Alerts(unittest.TestCase):
     def test_every_kind_of_warning_raises_an_alert_and_is_documented(self) -> None:
         header = (servers.ROOT / "redis_compat/command/warning_kind.h").read_text("utf-8")
         page = (servers.ROOT / "docs" / "operations.md").read_text("utf-8")
-        page += (DOCKER / "MONITORING.md").read_text("utf-8")
         kinds = re.findall(r'"(\w+)"', header)
         self.assertIn("cluster_votes", kinds)
         for kind in kinds:
@@ -208,7 +207,7 @@ class Alerts(unittest.TestCase):
 
     def test_alerts_are_all_documented(self) -> None:
         page = (servers.ROOT / "docs" / "operations.md").read_text("utf-8")
-        details = (DOCKER / "MONITORING.md").read_text("utf-8")
+        details = (servers.ROOT / "docs" / "standby-region.md").read_text("utf-8")
         for alert, remedy in alerts().items():
             usual, _, with_standbys = remedy.partition(". With standbys: ")
             self.assertIn(usual, page.replace("`", ""))
