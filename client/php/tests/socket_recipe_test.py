@@ -1,11 +1,12 @@
-"""Runs the PHP recipe from SOCKETS.md verbatim."""
+"""Runs the PHP recipe for sockets from the package's README verbatim."""
 
 import json
 import re
 
 from pages import ROOT, Pages
 
-RECIPE = re.search(r"```php\n(.*?)```", (ROOT / "client/php/SOCKETS.md").read_text(), re.S)[1]
+README = (ROOT / "client/php/README.md").read_text("utf-8")
+RECIPE = re.search(r"\n## Sockets\n.*?```php\n(.*?)```", README, re.S)[1]
 
 
 class SocketRecipe(Pages):
