@@ -246,9 +246,12 @@ class Docs(unittest.TestCase):
 
     def test_configuration_page_lists_each_option_once_with_its_default(self) -> None:
         options = options_of_the_server()
-        rows = [(name, default) for names, default in rows_of(CONFIGURATION.read_text("utf-8"))
-                for name in names]
+        page = CONFIGURATION.read_text("utf-8")
+        rows = [(name, default) for names, default in rows_of(page) for name in names]
+        # The options without effect are only named, without their defaults.
+        without_effect = page.split("\n### Options without effect\n")[1].split("\n#")[0]
         names = collections.Counter(name for name, _ in rows)
+        names.update(re.findall(r"`([^`]+)`", without_effect))
         self.assertEqual(names - collections.Counter(list(options)), {}, "unknown, or there twice")
         self.assertEqual(options.keys() - names, set(), "missing")
         for name, default in rows:
