@@ -8,7 +8,7 @@
 
 namespace cloakroom {
 
-/// The files in a data directory that have fixed names. DIRECTORY.md describes them.
+/// The files in a data directory that have fixed names. README.md describes them.
 #define CLOAKROOM_DIRECTORY_FILES(X)          \
   X(kClock, "clock")                          \
   X(kClusterPassword, "cluster.password")     \

@@ -181,7 +181,7 @@ test("new ids differ, and hash to their user's slot", () => {
   assert.equal(new Set(users.map(() => newId())).size, users.length);
 });
 
-// lib/SOURCE.md lists what makes a request survive. Its garbage then costs more than its session.
+// lib/README.md lists what makes a request survive. Its garbage then costs more than its session.
 test("Fastify's requests do not survive the collection of young objects", async (t) => {
   const app = require('fastify')();
   t.after(() => app.close());

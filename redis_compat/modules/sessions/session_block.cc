@@ -1,5 +1,5 @@
-// SESSION.BLOCK, UNBLOCK and BLOCKED. store/cluster/logins/BLOCKS.md explains how a block reaches
-// the logins of other shards.
+// SESSION.BLOCK, UNBLOCK and BLOCKED. store/cluster/logins/PROTOCOL.md explains how a block
+// reaches the logins of other shards.
 
 #include <optional>
 

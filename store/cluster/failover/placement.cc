@@ -314,7 +314,7 @@ class Placer {
                                [this](NodeId id) { return IsAlive(since_contact_ms_(id)); });
   }
 
-  /// Whether `move` follows the rules of PLACEMENT.md. Only a crowded shard in a healthy cluster
+  /// Whether `move` follows the rules of PROTOCOL.md. Only a crowded shard in a healthy cluster
   /// gives up a replica that it needs, and never to a new shard.
   [[maybe_unused]] [[nodiscard]] bool IsAllowed(const Move& move) const {
     const Member& member = *move.member;

@@ -39,7 +39,7 @@ enum class Placing : uint8_t {
   kMoved,
 };
 
-/// Takes one step towards the best assignment of nodes to shards (see PLACEMENT.md), by setting
+/// Takes one step towards the best assignment of nodes to shards (see PROTOCOL.md), by setting
 /// TopologyNode::shard. The primaries then add and release replicas: see membership.h.
 ///   rotation  a cursor, kept between calls. In a large cluster, a call examines only the shards
 ///             that lack nodes and a few others, round robin

@@ -11,7 +11,7 @@ namespace cloakroom {
                                  SinceContact since_contact_ms);
 
 /// Takes one step towards the best set of voters: up to three, or five with several shards, that
-/// are neither outgoing nor lost, and are far apart. PLACEMENT.md defines the cost.
+/// are neither outgoing nor lost, and are far apart. PROTOCOL.md defines the cost.
 ///   precondition  DecidesForAll is true for `self`
 ///   returns       whether `next` has changed
 [[nodiscard]] bool MendVoters(Topology& next, NodeId self, SinceContact since_contact_ms);

@@ -13,7 +13,7 @@
 namespace cloakroom {
 
 /// Makes all shards record the same database binding for a namespace, by way of a topology setting
-/// that lasts until each has done so. See BINDINGS.md for the rules.
+/// that lasts until each has done so. See PROTOCOL.md for the rules.
 class BindingAgreement {
  public:
   /// How long commands wait for an agreement, which a dead shard may hold up.

@@ -10,7 +10,7 @@
 
 namespace cloakroom {
 
-/// Binds sessions to a key in the browser. DEVICE_BINDING.md has the protocol and its threat
+/// Binds sessions to a key in the browser. PROTOCOL.md has the protocol and its threat
 /// model. The browser names its binding by a DeviceId.
 
 inline constexpr TimeMs kDeviceCookieMsDefault = 10 * kMinuteMs;

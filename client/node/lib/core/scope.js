@@ -83,7 +83,7 @@ function trackRequests() {
     const { emit } = request;
     context.enterWith(scope);
     // `enterWith` does not reach the events of the request's body.
-    // A literal in the assignment would keep the request from dying young: see SOURCE.md.
+    // A literal in the assignment would keep the request from dying young: see ../README.md.
     const emitInScope = (/** @type {unknown[]} */ ...args) => (
       runIn(currentScope() ?? scope, () => emit.apply(request, args)));
     request.emit = emitInScope;

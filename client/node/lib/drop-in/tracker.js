@@ -50,7 +50,7 @@ class Tracker {
    * @type {WeakMap<object, Read>}
    */
   #parts = new WeakMap();
-  /** The property of a framework's request that holds its RequestState. See ../SOURCE.md. */
+  /** The property of a framework's request that holds its RequestState. See ../README.md. */
   #state = Symbol('request state');
   /**
    * The current request, for calls that pass only an id or a user.
