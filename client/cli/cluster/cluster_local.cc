@@ -191,7 +191,7 @@ class Children {
   [[nodiscard]] bool StartServers();
   /// Creates the cluster. Returns false if that fails or the user interrupts.
   [[nodiscard]] bool MakeCluster();
-  /// Blocks until the user interrupts or all servers have exited.
+  /// Blocks until the user interrupts. Even if all servers have exited, SIGUSR1 restarts them.
   void Watch();
 
  private:
@@ -288,8 +288,8 @@ bool Children::MakeCluster() {
 }
 
 void Children::Watch() {
-  while (!children_.empty())
-    if (TakeSignal()) return;
+  while (!TakeSignal()) {
+  }
 }
 
 bool Children::TakeSignal() {
