@@ -1,7 +1,10 @@
 #include "client/cli/console/serve.h"
 
 #include <fmt/format.h>
+#include <malloc.h>
+#include <sys/resource.h>
 
+#include <algorithm>
 #include <csignal>
 #include <cstdlib>
 #include <fstream>
@@ -63,6 +66,30 @@ Result<TlsContext> HttpsOf(const Options& options) {
   return TlsContext::OfServer(files);
 }
 
+/// Gives libuv's pool many threads, because each pending request to a node occupies one. Their
+/// stacks may take half of a limit on the address space. libuv aborts if it cannot start a thread.
+Result<void> SizeThreadPool() {
+  constexpr rlim_t kThreadsMin = 8;
+  constexpr rlim_t kThreadsMax = 128;
+  constexpr rlim_t kUsualStackBytes = 8 << 20;
+  const auto limit_of = [](auto resource) {
+    rlimit limit{};
+    return getrlimit(resource, &limit) == 0 ? limit.rlim_cur : RLIM_INFINITY;
+  };
+  const rlim_t space = std::min(limit_of(RLIMIT_AS), limit_of(RLIMIT_DATA));
+  const rlim_t stack = limit_of(RLIMIT_STACK);
+  const rlim_t each = stack == RLIM_INFINITY ? kUsualStackBytes : std::max(stack, kUsualStackBytes);
+  const rlim_t threads = std::min(space / 2 / each, kThreadsMax);
+  if (threads < kThreadsMin)
+    return Fail(Code::kUnavailable,
+                "the console needs {} MiB of address space, but its limit is {} MiB: raise "
+                "`ulimit -v` and `ulimit -d`",
+                2 * kThreadsMin * each >> 20, space >> 20);
+  setenv("UV_THREADPOOL_SIZE", std::to_string(threads).c_str(), 1);
+  mallopt(M_ARENA_MAX, 1);  // glibc would reserve 64 MiB for each further arena
+  return {};
+}
+
 /// Returns the host name to show in the console's URL. Wildcard addresses are skipped.
 std::string ShownHost(const Reach& reach) {
   for (const std::string& host : reach.hosts)
@@ -80,7 +107,7 @@ Result<void> Serve(const Endpoint& endpoint, const Options& options, ReadStatus 
   if (!options.cert_file.empty()) {
     TRY(https, HttpsOf(options));
   }
-  setenv("UV_THREADPOOL_SIZE", "128", 1);  // each pending request to a node occupies a thread
+  TRY_VOID(SizeThreadPool());
   UvLoop loop;
   UvClock clock;
   UvRandom random;
