@@ -236,9 +236,17 @@ class Pages(PagesCase):
         page.look(1200, 1400)
         page.shoot("console-history-cut")
         self.find("ghost", "No user")
-        for label in ("Open this id to block it", "Block user"):
+        self.assertEqual(page.texts(".empty a"), [])
+        for label in ("← All users", "Blocked users"):
             page.click(label)
+        page.fill(id="ghost\n")
+        page.click("Block user")
         page.sees("No record, session or history in shop has the id")
+        page.fill(reason="\n")
+        self.assertEqual(page.texts("form:invalid label.check"),
+                         ["This is the id that the application uses, and not a name or an email"])
+        self.check_looks("block-unknown")
+        page.find_element("name", "is-id").click()
         page.click("Block and log out")
         page.sees("Until No end")
         page.sees("nobody is blocked")
@@ -254,10 +262,11 @@ class Pages(PagesCase):
         page.sees("Not blocked")
         self.assertIsNone(call("SESSION.BLOCKED", "shop", "USER", "ghost"))
 
-        call("ACL", "SETUSER", "support", "(+@all ns:wiki)")
+        call("ACL", "SETUSER", "support", "-session.block", "-session.unblock", "(+@all ns:wiki)")
         self.log_out()
         self.log_in("support")
         self.find("1", MARKUP)
+        page.sees("This account may not block, unblock, or read the user’s fields.")
         self.assertEqual(page.texts(".access button, main img") + page.errors(), [])
 
     def test_console_filters_sessions_and_ends_all_matches(self):
@@ -349,7 +358,7 @@ class Pages(PagesCase):
         page.fill(duration="forever\n")
         page.sees("Until No end")
 
-        call("ACL", "SETUSER", "support", "+session.block", "-session.blocked")
+        call("ACL", "SETUSER", "support", "-session.unblock", "-session.blocked")
         self.log_out()
         self.log_in("support")
         self.find("1", "replaces any earlier one")

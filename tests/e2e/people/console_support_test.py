@@ -2,13 +2,21 @@
 logged out, are we under attack, and is the store healthy? The site keeps its users elsewhere."""
 
 import random
+import sys
 import unittest
 
+import flask
+import redis
 from selenium.webdriver.common.keys import Keys
 
+import servers
 from console_pages_test import FAKE_REPLIES, MARKUP, PagesCase
 from console_test import FIREFOX, SAFARI, Console, packed, single_server, support_rules
 from resp import ReplyError
+
+sys.path.append(str(servers.ROOT / "client/python"))
+
+from cloakroom.flask import CloakroomInterface  # noqa: E402
 
 EMAIL = "Ana@Example.org"
 ODD = MARKUP + "\u202e"
@@ -115,6 +123,114 @@ class Support(PagesCase):
         page.sees("Ended 1 session. No match is left")
         self.assertIn(b"Stolen", self.call("SESSION.WHY", employees[1]))
         self.assertEqual(page.texts("main img") + page.errors(), [])
+
+    def test_a_blocked_email_does_not_hide_its_user_whom_support_can_block(self):
+        log_in(self.call, 42, EMAIL)
+        self.call("SESSION.BLOCK", "shop", EMAIL)
+        page = self.open(self.port)
+        self.log_in("support")
+        self.find(EMAIL, "Not blocked")
+        page.sees(f"{EMAIL} User 42", ".person")
+        page.sees(f"There is a block for the id “{EMAIL}”")
+        page.sees("This account may not read the user’s fields, edit fields, or erase the user.")
+        self.check_looks("blocked-email")
+        page.click("Block user")
+        page.fill(reason="Fraud" + Keys.ENTER)
+        page.sees("The user is blocked. Ended 1 session")
+        page.click("Unblock")
+        page.click("Yes, unblock")
+        page.sees("The block is lifted")
+        self.assertEqual(page.errors(), [])
+
+    def test_an_expired_block_leaves_the_open_page(self):
+        log_in(self.call, 42, EMAIL)
+        page = self.open(self.port)
+        self.log_in("support")
+        for view, blocked, lifted in (
+                (lambda: self.find("42", "Devices"), "Until", "Not blocked"),
+                (lambda: self.find("ana@", "of 1 result"), f"{EMAIL} Blocked", "Logged out"),
+                (lambda: (page.click("← All users"), page.click("Blocked users")),
+                 "Blocked by account", "Nobody is blocked")):
+            self.call("SESSION.BLOCK", "shop", 42, "FOR", 5)
+            view()
+            page.sees(blocked)
+            page.sees(lifted)
+
+    def test_pages_show_the_time_of_the_login_and_keep_the_namespace(self):
+        log_in(self.call, 1)
+        visitor = self.call("SESSION.ANON", "wiki")[1]
+        self.call("TEST.ADVANCE", 3 * 3_600_000)
+        self.call("SESSION.ROTATE", visitor, "USER", "kim")
+        page = self.open(self.port)
+        self.log_in("support")
+        page.fill(ns="wiki", user="kim" + Keys.ENTER)
+        page.sees("Devices")
+        for name in ("Devices", "All sessions"):
+            page.sees(name)
+            page.sees("Unknown device", "tbody")
+            self.assertRegex(page.texts("td[data-head='Logged in']")[0], "just now|second|minute")
+            page.click("Sessions")
+        for name in ("Logins", "Support"):
+            page.click(name)
+            page.sees(name, "h1")
+            page.until(lambda: page.find_element("name", "ns").get_attribute("value") == "wiki",
+                       "namespace")
+
+    def test_enter_confirms_a_reason_but_neither_erases_nor_ends_all_matches(self):
+        tokens = [log_in(self.call, user, ip=ATTACKER) for user in (1, 2)]
+        page = self.open(self.port)
+        self.log_in("admin")
+        self.find("1", "Firefox")
+        page.click("End all sessions")
+        page.fill(why="Lost phone" + Keys.ENTER)
+        page.sees("Revoked by admin Lost phone")
+        self.assertEqual(page.texts("dialog"), [])
+        self.find("2", "Firefox")
+        page.click("Erase user")
+        self.press(Keys.ENTER)
+        page.click("Sessions")
+        self.filter("of 1 result", ip=ATTACKER)
+        page.click("End all matches")
+        page.fill(why="Attack" + Keys.ENTER)
+        page.sees("End 1 session?", "dialog[open]")
+        self.assertIsNotNone(self.call("SESSION.GET", tokens[1]))
+
+    def test_an_impersonation_and_an_idle_timeout_of_a_flask_site_reach_the_console(self):
+        site = flask.Flask(__name__)
+        site.config.update(SECRET_KEY="of the test", PERMANENT_SESSION_LIFETIME=86_400)
+        site.session_interface = CloakroomInterface(
+            self.enterContext(redis.Redis("127.0.0.1", self.port)), "shop", user="user",
+            label="email", impersonator="impersonator")
+
+        @site.post("/login/<user>")
+        def log_user_in(user):
+            flask.session.update(user=user, email=f"{user}@example.org")
+            return ""
+
+        @site.post("/log-in-as/<customer>")
+        def log_in_as(customer):
+            flask.session["impersonator"] = flask.session["user"]
+            flask.session["user"] = customer
+            return ""
+
+        site.test_client().post("/login/ana")
+        self.call("TEST.ADVANCE", 25 * 3_600_000)
+        employee = site.test_client()
+        for path in ("/login/sam", "/log-in-as/ana"):
+            self.assertEqual(employee.post(path).status_code, 200)
+        site.test_client().post("/login/ben")
+        page = self.open(self.port)
+        self.log_in("support")
+        self.find("ana@example.org", "Idle for too long")
+        page.sees("Not logged in anywhere")
+        page.sees("sam@example.org User sam", ".matches")
+        page.click("Sessions")
+        page.sees("of 2 sessions")
+        page.find_element("name", "acting").click()
+        page.click("Find")
+        page.sees("of 1 result")
+        self.assertEqual(page.texts(".remarks"), ["Acting as ana"])
+        self.check_looks("impersonations")
 
     def test_health_comes_first_and_has_the_warnings_of_a_single_server(self):
         self.call("CONFIG", "SET", "slowlog-log-slower-than", 0)

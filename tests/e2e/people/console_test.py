@@ -98,6 +98,15 @@ class Guards(TlsCase):
             self.assertEqual(done.returncode, 2)
             self.assertIn(fault, done.stderr)
 
+    def test_console_starts_under_a_limit_on_its_address_space_or_says_why_not(self):
+        console = Console(self, self.port, under=("prlimit", "--as=600000000"))
+        ticket = console.log_in("support").text
+        self.assertEqual(json.loads(console.ask(ticket, "USER.COUNT shop").text), [[3]])
+        done = subprocess.run(["prlimit", "--as=120000000", *command_line(self.port)], text=True,
+                              capture_output=True, timeout=60)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("MiB of address space, but its limit is 114 MiB", done.stderr)
+
     def test_console_rejects_cross_origin_and_unauthenticated_writes(self):
         console = Console(self, self.port)
         ticket, revoke = console.log_in("admin").text, "SESSION.REVOKE shop 1 ALL"

@@ -107,6 +107,17 @@ class Cases:
         self.assertRegex(client.raw("SESSION.REVOKEMATCH", ns, "META", 0), b"^-ERR .* is required")
         self.assertRegex(client.raw("SESSION.REVOKEMATCH", ns, "IP", "10.0.0"), b"^-ERR IP must")
 
+    def test_acting_selects_the_sessions_that_impersonate_anybody(self) -> None:
+        client, ns = self.new_client(), next(NAMESPACES)
+        for user, customer in (("eve", "ana"), ("max", "ben"), ("sam", "")):
+            client.call("SESSION.CREATE", ns, user, "META", 1, "acting_as", customer)
+        client.call("SESSION.CREATE", ns, "ana")
+        found = [named(each)[b"user"] for page in pages(client, "SESSION.SCAN", ns, "ACTING")
+                 for each in page]
+        self.assertCountEqual(found, [b"eve", b"max"])
+        self.assertEqual(sum(pages(client, "SESSION.REVOKEMATCH", ns, "ACTING")), 2)
+        self.assertEqual(named(client.call("SESSION.STATS", ns))[b"live"], 2)
+
     def test_session_history_reports_when_it_was_truncated(self) -> None:
         client, ns = self.new_client(), next(NAMESPACES)
 

@@ -1,17 +1,18 @@
 // The Access page, which merges the ACCESS.LIST replies of all nodes.
 
 import { address } from './cluster.js';
+import { live } from './loading.js';
 import { askEach, isDenied, named } from './store.js';
-import { card, failure, h, live, number, table } from './view.js';
+import { card, failure, h, number, table } from './view.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 /** @typedef {[name: string, reply: any[][] | Error | undefined]} NodeReply */
 
-const REFRESH_MS = 2000;
+const REFRESH_MS = 1500;
 
-/** Whether the account is denied ACCESS.LIST, and no node allows it. */
+/** Whether the account is denied ACCESS.LIST, and no node allows it. Throws like `lacks`. */
 export async function lacksAccessList() {
-  const replies = (await askEach([['ACCESS.LIST']]).catch(() => [])).map(([reply]) => reply);
+  const replies = (await askEach([['ACCESS.LIST']])).map(([reply]) => reply);
   return replies.some(isDenied) && !replies.some(Array.isArray);
 }
 

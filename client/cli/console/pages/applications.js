@@ -1,23 +1,24 @@
 // The Applications page: recent activity, quota and policy for each namespace.
 
+import { live } from './loading.js';
 import { pageAddress } from './names.js';
 import { mayIn } from './rights.js';
-import { allowed, ask, askEach, attempt, isDenied, named, namespaces } from './store.js';
-import { card, count, duration, facts, failure, gauge, h, live, make, number, pause, size }
+import { allowed, ask, askEach, isDenied, isRefused, named, namespaces, read } from './store.js';
+import { card, count, duration, facts, failure, gauge, h, make, number, pause, size }
   from './view.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 /** @typedef {{at: number, live: number, logins: number, logouts: number}} Sample */
 /** @typedef {{stats: Fields, policy?: any, samples: Sample[]}} Application */
 
-const STEP_MS = 2000;
+const STEP_MS = 1500;
 const SPAN_MS = 300_000;
 // A login's timeouts may count from its password check, which is a little earlier.
 const TOLERANCE_S = 30;
 
 /** @type {Map<string, Application>} */
 let applications = new Map(JSON.parse(sessionStorage.applications ?? '[]'));
-/** @type {Promise<void>} the latest completed sampling round, or the first while it runs */
+/** @type {Promise<void> | undefined} the latest sampling round, which may still run */
 let sampled;
 let mayReadPolicies = true;
 let mayReadStatus = true;
@@ -29,9 +30,9 @@ let primaries = '';
  */
 async function hasSamePrimaries() {
   if (!mayReadStatus) return true;
-  const texts = (await askEach([['CLUSTER', 'STATUS']])).flat()
-    .filter(reply => typeof reply === 'string');
-  mayReadStatus = texts.length > 0;
+  const replies = (await askEach([['CLUSTER', 'STATUS']])).flat();
+  const texts = replies.filter(reply => typeof reply === 'string');
+  mayReadStatus = !replies.every(isRefused);
   /** @type {Fields[]} */
   const shards = texts.map(text => JSON.parse(text)).sort((a, b) => b.version - a.version)[0]
     ?.shards ?? [];
@@ -59,20 +60,19 @@ async function sample() {
 }
 
 /**
- * Starts sampling statistics, whichever page is shown. The samples of up to 100 namespaces survive
- * a reload.
+ * Starts sampling statistics once, whichever page is shown. The samples of up to 100 namespaces
+ * survive a reload.
  * @param {() => boolean} isAllowed
  */
 export async function startSampling(isAllowed) {
+  if (sampled) return;
   addEventListener('pagehide', () => {
     if (!sessionStorage.ticket) return;
     sessionStorage.applications = JSON.stringify([...applications].slice(0, 100));
   });
   while (isAllowed()) {
-    const round = sample();
-    sampled ??= round;
-    await Promise.allSettled([round]);
-    sampled = round;
+    sampled = sample();
+    await Promise.allSettled([sampled]);
     await pause(STEP_MS);
   }
 }
@@ -98,14 +98,14 @@ function plot(title, kind, samples) {
     h('div.axis', h('small', `${duration(span / 1000)} ago`), h('small', 'now')));
 }
 
-/** A few sessions of users, or none if they cannot be read. @param {string} ns */
+/** A few sessions of users, or none if the account may not read them. @param {string} ns */
 async function someSessions(ns) {
   /** @type {Fields[]} */
   const sessions = [];
   let [cursor, stepsLeft] = ['0', await mayIn(ns, 'filter') ? 20 : 0];
   while (stepsLeft-- > 0 && sessions.length < 10) {
-    const page = await attempt('SESSION.SCAN', ns, 'CURSOR', cursor, 'COUNT', '100');
-    if (page instanceof Error) break;
+    const page = await read('SESSION.SCAN', ns, 'CURSOR', cursor, 'COUNT', '100');
+    if (!page) break;
     sessions.push(...page[1].map(named).filter((/** @type {Fields} */ each) => each.user));
     cursor = page[0];
     if (cursor === '0') break;
@@ -167,7 +167,7 @@ function application([ns, { stats, policy, samples }], sessions) {
 export function applicationsPage(showsLogins) {
   /** @type {Map<string, Fields[]>} */
   const sessions = new Map();
-  return live(500, async () => {
+  return live(250, async () => {
     await sampled;
     for (const [ns, { stats, policy }] of applications) {
       if (Array.isArray(policy) && stats.live > stats.anonymous && !sessions.has(ns)) {

@@ -1,31 +1,34 @@
 // Shows whether a user is blocked and why, and sets or lifts the block.
 
+import { loading, persist } from './loading.js';
 import { mayIn } from './rights.js';
-import { attempt, named, read } from './store.js';
+import { allowed, ask, atServerTime, attempt, named, read } from './store.js';
 import {
-  TIME_UNITS, action, card, confirmThen, count, date, facts, failure, field, form, h, make, moment,
+  TIME_UNITS, action, card, checkbox, confirmThen, count, date, facts, failure, field, form, h,
+  make, moment,
 } from './view.js';
 
 /** @typedef {import('./user.js').User} User */
 /** @typedef {import('./store.js').Fields} Fields */
 
 /**
- * Returns the reply of SESSION.BLOCKED, which may be an Error, or undefined if the account cannot
- * see blocks.
+ * Returns the reply of SESSION.BLOCKED, or undefined if the account cannot see blocks.
  * @param {User} user
  */
 export const blockOf = async ({ ns, id }) =>
-  await mayIn(ns, 'seeBlocks') ? attempt('SESSION.BLOCKED', ns, 'USER', id) : undefined;
+  await mayIn(ns, 'seeBlocks') ? read('SESSION.BLOCKED', ns, 'USER', id) : undefined;
 
 /**
- * Warns if the id has no record, session or history, as far as the account can tell.
+ * Warns unless the account finds a record, session or history with this id.
  * @param {User} user
  */
 async function unknownNotice({ ns, id }) {
-  const [record, live, ended] = await Promise.all([attempt('USER.ID', ns, 'id', id),
-    attempt('SESSION.LIST', ns, id), attempt('SESSION.ENDED', ns, id)]);
-  return record === null && live[1]?.length === 0 && ended.length === 0 && h('p.notice.warn',
-    'No record, session or history in ', h('bdi', ns), ' has the id “', h('bdi', id), '”. ',
+  const replies = (await ask([['USER.ID', ns, 'id', id], ['SESSION.LIST', ns, id, 'COUNT', '1'],
+    ['SESSION.ENDED', ns, id]])).map(allowed);
+  const [record, live, ended] = replies;
+  return typeof record !== 'string' && !live?.[1].length && !ended?.length && h('p.notice.warn',
+    'No record, session or history in ', h('bdi', ns), ' has the id “', h('bdi', id), '”',
+    replies.includes(undefined) ? ', as far as this account can see. ' : '. ',
     'If this is a name or an email, and not the id that the application uses, nobody is blocked.');
 }
 
@@ -58,10 +61,11 @@ async function blockOptions({ duration, reason }, until) {
 }
 
 /**
- * @param {Fields | undefined} old the block to change @param {() => void} cancel
+ * @param {Fields | undefined} old the block to change
+ * @param {boolean} isUnknown whether the id must be confirmed @param {() => void} cancel
  * @param {(values: Record<string, string>) => Promise<void>} block saves the block, or throws
  */
-function blockForm(old, cancel, block) {
+function blockForm(old, isUnknown, cancel, block) {
   const { reason = '', until = 0 } = old ?? {};
   const placeholder = until ? `Until ${date(until)}` : 'No end';
   const [notice, button] = [h('div'), h('button.danger.solid', 'Block and log out')];
@@ -82,6 +86,8 @@ function blockForm(old, cancel, block) {
     field('Duration (optional)', { name: 'duration', placeholder, autocomplete: 'off' },
       'From now on, such as 30min, 12h, 7d or forever.'
       + (old ? ' Leave it empty to keep the current end.' : '')),
+    isUnknown && checkbox('This is the id that the application uses, and not a name or an email',
+      { name: 'is-id', required: '' }),
     notice, h('div.buttons', action('Cancel', cancel), button));
 }
 
@@ -100,41 +106,55 @@ const details = ({ reason, by, since, until }) => h('div',
 export function accessCard(user, loaded, sessionsEnded) {
   const { ns, id } = user;
   const place = make('div.access.stack', { tabindex: -1 });
-  async function show() {
-    const [reply, mayBlock, mayUnblock] =
-      await Promise.all([blockOf(user), mayIn(ns, 'block'), mayIn(ns, 'unblock')]);
-    const block = Array.isArray(reply) ? named(reply) : undefined;
+  /**
+   * Replaces the card by a notice until `load` has succeeded.
+   * @template T @param {() => Promise<T>} load @param {(result: T) => void} draw
+   */
+  function loadThen(load, draw) {
+    const notice = h('div', loading());
+    place.replaceChildren(notice);
+    return persist(notice, load).then(draw, error => place.replaceChildren(failure(error)));
+  }
+  const show = () => loadThen(
+    () => Promise.all([blockOf(user), mayIn(ns, 'block'), mayIn(ns, 'unblock')]), drawCard);
+  /** @param {[any, boolean, boolean]} state */
+  function drawCard([reply, mayBlock, mayUnblock]) {
+    const block = reply ? named(reply) : undefined;
     const buttons = h('div.buttons',
       mayBlock && make('button.danger', { click: () => edit(block) },
         block ? 'Change block' : 'Block user'),
       mayUnblock && reply !== null && action('Unblock', confirmUnblock));
     const box = block ? card('Blocked', buttons, details(block))
       : reply === null ? card('Not blocked', buttons)
-        : card('Block', buttons, reply ? failure(reply, 'The block cannot be read. ')
-          : h('small', 'This account may not see whether the user is blocked.',
+        : card('Block', buttons,
+          h('small', 'This account may not see whether the user is blocked.',
             mayBlock && ' A new block replaces any earlier one, even a longer one.'));
     box.classList.toggle('blocked', Boolean(block));
     place.replaceChildren(...reply !== undefined || buttons.hasChildNodes() ? [box] : []);
     loaded(Boolean(block));
+    if (block?.until) atServerTime(block.until, () => box.isConnected && show());
   }
   /** @param {Node} notice */
   async function report(notice) {
-    await show();
+    const shown = show();
+    place.prepend(notice);  // at once, because the card may be unreachable
+    await shown;
     place.prepend(notice);
     place.focus({ preventScroll: true });
   }
   /** @param {string} text */
   const success = text => make('p.notice.good', { role: 'status' }, text);
   /** @param {Fields | undefined} shown */
-  async function edit(shown) {
-    const unknown = !shown && await unknownNotice(user);
+  const edit = shown => loadThen(async () => !shown && unknownNotice(user),
+    unknown => drawForm(shown, unknown));
+  /** @param {Fields | undefined} shown @param {Node | false} unknown */
+  function drawForm(shown, unknown) {
     const title = shown ? 'Change this block' : 'Block this user';
-    place.replaceChildren(card(title, null, unknown, blockForm(shown, show, async values => {
+    const inputs = blockForm(shown, Boolean(unknown), show, async values => {
       // SESSION.BLOCK replaces any block, including one that was set after the page was loaded.
-      const current = await blockOf(user);
-      if (current instanceof Error) {
-        throw new Error(`Not saved: the current block cannot be read. ${current.message}`);
-      }
+      const current = await blockOf(user).catch(error => {
+        throw new Error(`Not saved: the current block cannot be read. ${error.message}`);
+      });
       if (JSON.stringify(current ? named(current) : undefined) !== JSON.stringify(shown)) {
         sessionsEnded();
         await report(failure(null, 'Not saved: the block has changed in the meantime.'));
@@ -149,7 +169,8 @@ export function accessCard(user, loaded, sessionsEnded) {
       sessionsEnded();
       await report(unknown && reply === 0 ? unknown
         : success(`The user is blocked. Ended ${count(reply, 'session')}.`));
-    })));
+    });
+    place.replaceChildren(card(title, null, unknown, inputs));
     place.querySelector('input')?.focus();
   }
   const confirmUnblock = () => confirmThen('Unblock this user?', h('span', 'User ', h('bdi', id),

@@ -2,9 +2,9 @@
 // machine. Also shows a standalone server.
 
 import { Rates, slowLog, tiles, warningsOf } from './health.js';
-import { askEach, infoOf, isDenied, named } from './store.js';
-import { card, count, duration, facts, gauge, h, live, make, number, size, table }
-  from './view.js';
+import { live } from './loading.js';
+import { askEach, infoOf, isRefused, named } from './store.js';
+import { card, count, duration, facts, gauge, h, make, number, size, table } from './view.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 
@@ -59,9 +59,32 @@ function ring(shards, nodes, points = []) {
   points.length > 0 && make('text', { y: 31 }, count(points.length, 'virtual node')));
 }
 
-/** @param {Fields} shard @param {Fields | undefined} primary */
-function shardRow(shard, primary) {
-  const [tone, state] = !primary || primary.isSilent ? ['bad', 'no primary']
+/** @param {Fields} node as another node sees it */
+const isSilent = node => (node.silent_ms ?? SILENT_MS) >= SILENT_MS;
+
+/** Whether a node reaches a majority of the voters. @param {Fields} view its CLUSTER STATUS */
+const hasQuorum = view => 2 * view.nodes.filter(
+  (/** @type {Fields} */ node) => node.voter && !isSilent(node)).length > view.voters.length;
+
+/**
+ * Why a shard serves nobody, or '' if it serves. A primary needs a lease from a quorum.
+ * @param {Fields} shard @param {Fields[]} views as for `cluster`
+ */
+function outageOf(shard, views) {
+  const primary = views[0].nodes.find((/** @type {Fields} */ node) => node.id === shard.primary);
+  if (!primary || isSilent(primary)) return 'no primary';
+  return hasQuorum(views.find(view => view.self === primary.id) ?? views[0]) ? '' : 'no quorum';
+}
+
+/** The cluster's warnings begin only after a delay, and these at once. @param {Fields[]} views */
+const outages = views => views[0].shards.flatMap((/** @type {Fields} */ shard) => {
+  const outage = outageOf(shard, views);
+  return outage ? `Shard ${shard.id} serves no requests: it has ${outage}` : [];
+});
+
+/** @param {Fields} shard @param {Fields | undefined} primary @param {string} outage */
+function shardRow(shard, primary, outage) {
+  const [tone, state] = outage ? ['bad', outage]
     : shard.leaves ? ['warn', 'leaving']
       : shard.moves ? ['warn', 'migrating slots'] : ['good', 'serving'];
   return [shardName(shard.id), primary ? address(primary) : '–',
@@ -76,13 +99,13 @@ function nodeRow(node, primarySees) {
   const primary = primarySees.find(each => each.shard === node.shard && each.role === 'primary');
   const lag = (primary?.newest ?? NaN) - (own?.newest ?? NaN);
   const isReplica = node.role === 'replica';
-  const [tone, state] = node.isSilent ? ['bad', 'unreachable']
+  const [tone, state] = isSilent(node) ? ['bad', 'unreachable']
     : node.disk && node.disk !== 'ok' ? ['bad', `disk ${node.disk}`]
     : isReplica && !node.in_step ? ['warn', 'catching up'] : ['good', 'up'];
   return [address(node),
     h('span', h(node.role === 'primary' ? 'b' : 'span', node.role), node.voter && ', votes'),
     node.shard === null ? '–' : shardName(node.shard),
-    isReplica && !node.isSilent && !isNaN(lag) ? count(Math.max(0, lag), 'record') : '–',
+    isReplica && !isSilent(node) && !isNaN(lag) ? count(Math.max(0, lag), 'record') : '–',
     memory(node.info), h(`span.badge.${tone}`, state)];
 }
 
@@ -103,8 +126,7 @@ function cluster(views) {
   /** @param {string} id */
   const viewOf = id => views.find(view => view.self === id);
   /** @type {Fields[]} */
-  const nodes = listed.map(node => ({ ...node, info: viewOf(node.id)?.info,
-    isSilent: (node.silent_ms ?? SILENT_MS) >= SILENT_MS }));
+  const nodes = listed.map(node => ({ ...node, info: viewOf(node.id)?.info }));
   nodes.sort((a, b) => address(a).localeCompare(address(b), 'en', { numeric: true }));
   const byId = new Map(nodes.map(node => [node.id, node]));
   const machines = [...new Set(nodes.map(node => node.host))].map(host => {
@@ -118,7 +140,7 @@ function cluster(views) {
     card('Shards', null,
       h('div.shards', Array.isArray(status.arcs) && ring(status.arcs, byId, status.virtual_nodes),
         table(['Shard', 'Primary', 'Slots', 'Epoch', 'State'],
-          shards.map(shard => shardRow(shard, byId.get(shard.primary)))))),
+          shards.map(shard => shardRow(shard, byId.get(shard.primary), outageOf(shard, views)))))),
     h('div.notices', moves(status)), ...machines];
 }
 
@@ -156,7 +178,7 @@ function server(info) {
 
 /** @param {Fields} status */
 const heard = status =>
-  status.nodes.filter((/** @type {Fields} */ node) => node.silent_ms < SILENT_MS).length;
+  status.nodes.filter((/** @type {Fields} */ node) => !isSilent(node)).length;
 
 export function clusterPage() {
   const questions = new Map([['status', ['CLUSTER', 'STATUS']], ['arcs', ['CLUSTER', 'SHARDS']],
@@ -167,18 +189,23 @@ export function clusterPage() {
     const names = [...questions.keys()];
     const answers = (await askEach([...questions.values()]))
       .map(replies => Object.fromEntries(names.map((name, i) => [name, replies[i]])));
-    // Stop sending refused commands, which would inflate the nodes' ACL LOG and error counts.
     for (const name of names) {
-      const isRefused = answers.every(each =>
-        isDenied(each[name]) || each[name].message?.startsWith('ERR'));
-      if (isRefused && questions.size > 1) questions.delete(name);
+      const replies = answers.map(each => each[name]);
+      if (!replies.every(reply => reply instanceof Error)) continue;
+      const error = replies.find(reply => !isRefused(reply));
+      if (error && (name === 'status' || name === 'info')) throw error;
+      // Stop sending refused commands, which would inflate the nodes' ACL LOG and error counts.
+      if (!error && questions.size > 1) questions.delete(name);
     }
     const views = answers.filter(each => typeof each.status === 'string')
       .map(each => ({ ...JSON.parse(each.status), arcs: each.arcs, info: infoOf(each.info) }))
       .sort((a, b) => b.version - a.version || heard(b) - heard(a) || a.self.localeCompare(b.self));
     const reports = answers.map(reportOf).filter(each => each.info.role)
       .sort((a, b) => a.info.run_id.localeCompare(b.info.run_id));
-    if (views.length > 0) return [...health(reports, rates, views[0].warnings), ...cluster(views)];
+    if (views.length > 0) {
+      return [...health(reports, rates, [...outages(views), ...views[0].warnings]),
+        ...cluster(views)];
+    }
     const infos = reports.map(each => each.info);
     const isSingle = infos[0]?.cluster_enabled === '0';
     const warnings = infos.flatMap(warningsOf);

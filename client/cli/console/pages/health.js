@@ -1,7 +1,7 @@
 // The top of the Cluster page: requests, errors, latency, connections, memory and the slow log.
 
-import { named } from './store.js';
-import { card, count, gauge, h, moment, number, size, table } from './view.js';
+import { isRefused, named } from './store.js';
+import { card, count, failure, gauge, h, moment, number, size, table } from './view.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 /** @typedef {{info: Record<string, string>, slow: unknown, name: string}} Report of one node */
@@ -117,8 +117,9 @@ export function slowLog(reports) {
   const entries = readable.flatMap(({ slow, name }) => /** @type {any[][]} */ (slow)
     .map(([, seconds, usec, command, client]) => ({ seconds, usec, command, client, name })))
     .sort((a, b) => b.seconds - a.seconds || b.usec - a.usec).slice(0, SLOW_ROWS);
-  return card('Slow log', null, entries.length === 0
-    ? h('small', readable.length > 0 ? 'No command has been slow.'
+  const failed = reports.find(({ slow }) => slow instanceof Error && !isRefused(slow));
+  return card('Slow log', null, failed && failure(failed.slow, `${failed.name} is missing. `),
+    entries.length === 0 ? !failed && h('small', readable.length > 0 ? 'No command has been slow.'
       : 'This needs permission to run SLOWLOG GET.')
     : table(['Command', 'Duration', 'When', 'Node', 'Client'], entries.map(each => [
       h('code', each.command.toUpperCase()), latency(each.usec), moment(each.seconds * 1000),

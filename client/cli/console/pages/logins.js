@@ -1,16 +1,15 @@
 // The Logins page: when a namespace's live sessions logged in, and from which addresses and agents.
 
+import { loading, namespacePage, persist } from './loading.js';
 import { pageAddress, sessionsAddress } from './names.js';
-import { isDenied, isTransient, named, namespaces, serverTime, summarize } from './store.js';
+import { allowed, named, serverTime, summarize } from './store.js';
 import {
-  card, count, failure, form, go, h, later, make, namespaceField, number, pause, percentBar, table,
-  update,
+  card, count, failure, form, go, h, make, namespaceField, number, percentBar, table, update,
 } from './view.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 
 const MINUTE_MS = 60_000;
-const RETRY_MS = 10_000;
 /**
  * The periods whose logins can be ranked, each with its name and length.
  * @type {Record<string, [string, number]>}
@@ -93,21 +92,17 @@ function summary(ns, period, report) {
  * @param {Element} place @param {string} ns @param {string} period
  */
 async function scan(place, ns, period) {
-  const now = Math.floor(await serverTime() ?? Date.now());
+  const now = Math.floor(await persist(place, serverTime) ?? Date.now());
   // The filter of the Sessions page has whole minutes.
   const since = Math.max(0, now - now % MINUTE_MS + MINUTE_MS - PERIODS[period][1]);
   const words = [String(Math.random()), ns, String(now), String(since)];
-  for (let giveUpAt = Date.now() + RETRY_MS; place.isConnected;) {
-    const reply = await summarize(words);
+  while (place.isConnected) {
+    const reply = await persist(place, async () => allowed(await summarize(words)));
     if (Array.isArray(reply)) return summary(ns, period, named(reply));
-    if (isDenied(reply)) return h('p.card.empty', 'This account has no access to this namespace.');
-    if (reply instanceof Error) {
-      if (!isTransient(reply) || Date.now() > giveUpAt) throw reply;
-      await pause(500);
-    } else {
-      giveUpAt = Date.now() + RETRY_MS;
-      update(place, h('div', h('div.card', percentBar('Counting…', reply / 1000))));
+    if (reply === undefined) {
+      return h('p.card.empty', 'This account has no access to this namespace.');
     }
+    update(place, h('div', h('div.card', percentBar('Counting…', reply / 1000))));
   }
   return '';
 }
@@ -115,14 +110,15 @@ async function scan(place, ns, period) {
 /** @param {string[]} words the namespace, and a key of PERIODS */
 export function loginsPage([wanted, key]) {
   const period = Object.hasOwn(PERIODS, key) ? key : 'day';
-  const names = namespaces().catch(() => []);
-  const ns = wanted ? Promise.resolve(wanted) : names.then(([first = '']) => first);
-  const place = h('div', h('p.empty', 'Loading…'));
-  ns.then(async name => name ? scan(place, name, period)
-    : h('p.empty', 'Enter a namespace to see its logins.'))
-    .catch(error => failure(error, 'The logins cannot be counted. '))
-    .then(result => place.replaceChildren(result));
-  return h('div.stack', later(ns.then(async name => form('form.card.search.short',
-    values => go(pageAddress('logins', values.ns, period)), namespaceField(name, await names),
-    h('button.solid', 'Count')))), place);
+  /** @param {string} ns @param {string[]} names */
+  const countForm = (ns, names) => form('form.card.search.short',
+    values => go(pageAddress('logins', values.ns, period)), namespaceField(ns, names),
+    h('button.solid', 'Count'));
+  return namespacePage(wanted, countForm, ns => {
+    if (!ns) return h('p.empty', 'Enter a namespace to see its logins.');
+    const place = h('div', loading());
+    scan(place, ns, period).catch(error => failure(error, 'The logins cannot be counted. '))
+      .then(result => place.replaceChildren(result));
+    return place;
+  });
 }

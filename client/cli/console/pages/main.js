@@ -3,6 +3,7 @@
 import { accessPage, lacksAccessList } from './access.js';
 import { applicationsPage, startSampling } from './applications.js';
 import { clusterPage } from './cluster.js';
+import { loading, persist } from './loading.js';
 import { loginsPage } from './logins.js';
 import { policyPage } from './policy.js';
 import { TRIALS, lacks } from './rights.js';
@@ -43,44 +44,66 @@ async function showConsole() {
   const [nav, main] = [h('nav'), make('main.stack', { tabindex: -1, 'aria-busy': 'true' })];
   document.body.replaceChildren(h('header', brand(), nav, h('span.account',
     h('bdi', sessionStorage.account), make('button', { click: logOut }, 'Log out'))), main);
-  const denied = new Set();
+  /**
+   * The results of the permission probes. They outlast a reload, because no probe is answered
+   * during an outage. A right that is still unknown counts as missing.
+   * @type {Record<string, boolean | undefined>}
+   */
+  const rights = JSON.parse(sessionStorage.rights ?? '{}');
+  const may = (/** @type {string} */ right) => rights[right] === true;
+  const probing = h('div', loading());
   /** @type {Record<string, (words: string[]) => Element>} */
   const pages = {
-    Support: words => supportPage(words, right => !denied.has(right)),
+    Support: words => supportPage(words, may),
     Sessions: sessionsPage,
     Logins: loginsPage,
-    Applications: ([ns]) => ns ? policyPage(ns) : applicationsPage(!denied.has('Logins')),
+    Applications: ([ns]) => ns ? policyPage(ns) : applicationsPage(may('Logins')),
     Cluster: clusterPage,
     Access: accessPage,
   };
 
+  /** @param {string} name @param {string[] | undefined} words undefined if they are invalid */
+  function content(name, words) {
+    if (!pages[name]) {
+      return h('p.card.empty', 'This account may not read anything that the console shows.');
+    }
+    if (!may(name)) return probing;
+    if (!words) return failure(null, 'This link is invalid.');
+    if (words[0]) sessionStorage.namespace = words[0];
+    return pages[name](words);
+  }
+
   function route() {
-    const [wanted, ...encoded] = location.hash.slice(1).split('.');
-    const names = Object.keys(pages).filter(name => !denied.has(name));
-    const shown = names.find(name => name.toLowerCase() === wanted) ?? names[0] ?? 'No access';
-    nav.replaceChildren(...names.map(name => make('a', {
+    if (may('Applications')) startSampling(() => may('Applications'));
+    const [address, ...encoded] = location.hash.slice(1).split('.');
+    const names = Object.keys(pages);
+    const wanted = names.find(name => name.toLowerCase() === address);
+    const shown = [...wanted ? [wanted] : [], ...names].find(name => rights[name] !== false)
+      ?? 'No access';
+    nav.replaceChildren(...names.filter(may).map(name => make('a', {
       href: `#${name.toLowerCase()}`, 'aria-current': name === shown ? 'page' : 'false' }, name)));
     document.title = `${shown} · Cloakroom`;
     document.querySelector('dialog:not(.lasting)')?.remove();
-    const words = decoded(shown.toLowerCase() === wanted ? encoded : []);
-    main.replaceChildren(h('h1', shown), (words ? pages[shown]?.(words)
-      : failure(null, 'This link is invalid.'))
-      ?? h('p.card.empty', 'This account may not read anything that the console shows.'));
+    main.replaceChildren(h('h1', shown), h('div', wanted && wanted !== shown
+      && h('p.notice', `This account may not open the page “${wanted}”.`)),
+    content(shown, decoded(shown === wanted ? encoded : [])));
     main.focus({ preventScroll: true });
   }
 
-  /** @param {string} name @param {Promise<boolean>} isLacking */
-  async function hideIf(name, isLacking) {
-    if (!await isLacking) return;
-    denied.add(name);
+  /** @param {string} right @param {() => Promise<boolean>} isLacking */
+  async function probe(right, isLacking) {
+    const isAllowed = !await persist(probing, isLacking, () => true);
+    if (rights[right] === isAllowed) return;
+    rights[right] = isAllowed;
+    sessionStorage.rights = JSON.stringify(rights);
     if (main.hasChildNodes()) route();
   }
-  const tried = Promise.all([hideIf('Access', lacksAccessList()),
-    ...Object.entries(TRIALS).map(([name, commands]) => hideIf(name, lacks(commands))),
-  ]).then(() => main.removeAttribute('aria-busy'));
+  const tried = Promise.all([probe('Access', lacksAccessList),
+    ...Object.entries(TRIALS).map(([right, commands]) => probe(right, () => lacks(commands))),
+  ]).then(() => main.removeAttribute('aria-busy'),
+    error => probing.replaceChildren(failure(error)));
   // Limit the wait for the permission probes, because an allowed command may hang on a dead shard.
   await Promise.race([tried, pause(1000)]);
-  startSampling(() => !denied.has('Applications'));
   window.onhashchange = route;
   route();
 }

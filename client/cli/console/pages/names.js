@@ -61,8 +61,8 @@ export const pageAddress = (page, ...words) => `#${[page, ...words.map(encode)].
  */
 export const addressOf = (...words) => pageAddress('support', ...words);
 
-/** @typedef {Partial<Record<'ip' | 'before' | 'agent' | 'meta' | 'since', string>>} Filter */
+const FILTER_NAMES = ['ip', 'before', 'agent', 'meta', 'since', 'acting'];
 
-/** The Sessions page with a filter. @param {string} ns @param {Filter} filter */
-export const sessionsAddress = (ns, { ip = '', before = '', agent = '', meta = '', since = '' }) =>
-  pageAddress('sessions', ns, ip, before, agent, meta, since);
+/** The Sessions page with a filter. @param {string} ns @param {Record<string, string>} filter */
+export const sessionsAddress = (ns, filter) =>
+  pageAddress('sessions', ns, ...FILTER_NAMES.map(name => filter[name] ?? ''));

@@ -1,9 +1,9 @@
 // Shows the results of a scan in full pages. A scan step returns any number of rows, so filling a
 // page may take many steps.
 
-import { shareBefore } from './store.js';
-import { action, card, count, failure, h, later, make, number, percentBar, update }
-  from './view.js';
+import { later, loading, persist } from './loading.js';
+import { atServerTime, shareBefore } from './store.js';
+import { action, card, count, failure, h, make, number, percentBar, update } from './view.js';
 
 /** @typedef {any[]} Row a table row, whose first element is its unique key */
 /**
@@ -16,6 +16,7 @@ import { action, card, count, failure, h, later, make, number, percentBar, updat
  * @property {(...options: string[]) => Promise<[string, Row[], number] | undefined>} step
  *   returns the next cursor, the rows and the number examined (or NaN), or undefined if denied
  * @property {(rows: Row[], redraw: () => void) => Node} table sorts and draws a page
+ * @property {(row: Row) => number} [until] the unix time at which a row disappears, or 0
  */
 
 const PAGE_ROWS = 50;
@@ -32,8 +33,8 @@ const progress = ({ total, unit }, cursor, examined, lead) => isNaN(examined)
 /**
  * A paged list that scans only while it is visible and its current page is not full.
  * @param {Source} source
- * @param {(size?: number) => Promise<Node> | undefined} replacement is called when the scan has
- *   ended with `size` rows, or was denied. It may return what to show in place of the list
+ * @param {(size?: number) => import('./loading.js').Load | undefined} replacement is called when
+ *   the scan has ended with `size` rows, or was denied. It may say what to show instead
  */
 export function pagedList(source, replacement) {
   const found = new Map(source.known.map(row => [row[0], row]));  // a scan may repeat a row
@@ -48,8 +49,9 @@ export function pagedList(source, replacement) {
   const previous = action('Previous', () => turn(-PAGE_ROWS));
   const next = action('Next', () => turn(PAGE_ROWS));
   const list = card(source.title, size,
-    h('div.buttons.pager', status, stop, resume, previous, next), trouble, rows);
-  const place = h('div.list', h('p.empty', 'Loading…'));
+    h('div.buttons.pager', status, stop, resume, previous, next), rows);
+  const place = h('div.list.stack', trouble);
+  trouble.append(loading());
 
   function draw() {
     const isDone = state === 'done';
@@ -67,28 +69,43 @@ export function pagedList(source, replacement) {
     for (const button of [previous, next]) button.toggleAttribute('hidden', isWhole);
     previous.toggleAttribute('disabled', first === 0);
     next.toggleAttribute('disabled', found.size <= first + PAGE_ROWS);
-    if (!list.parentNode) place.replaceChildren(list);
+    if (!list.parentNode) place.append(list);
+  }
+
+  /** @param {number | undefined} size as for `replacement` */
+  function drawOrReplace(size) {
+    const other = state === 'done' && replacement(size);
+    if (other) place.replaceWith(later(other));
+    else draw();
+  }
+
+  /** @param {Row} row */
+  function add(row) {
+    found.set(row[0], row);
+    const until = source.until?.(row);
+    if (!until) return;
+    atServerTime(until, () => found.delete(row[0]) && drawOrReplace(found.size));
   }
 
   async function fill() {
     if (state !== 'idle') return draw();
     state = 'running';
-    trouble.replaceChildren();
     try {
       for (let step = STEP_MIN; state === 'running' && needsMore(); step *= 3) {
-        const page = await source.step('CURSOR', cursor, 'COUNT', `${Math.min(step, STEP_MAX)}`);
+        const page = await persist(trouble,
+          () => source.step('CURSOR', cursor, 'COUNT', `${Math.min(step, STEP_MAX)}`));
         if (!place.isConnected) return;
-        for (const row of page?.[1] ?? []) found.set(row[0], row);
+        trouble.replaceChildren();
+        page?.[1].forEach(add);
         [cursor, examined] = page ? [page[0], examined + page[2]] : ['0', 0];
         if (cursor === '0') state = 'done';
-        const other = state === 'done' && replacement(page && found.size);
-        if (other) return place.replaceWith(later(other));
-        draw();
+        drawOrReplace(page && found.size);
+        if (state === 'done') return;
       }
     } catch (error) {
       trouble.replaceChildren(failure(error, 'The list is incomplete. '));
     }
-    if (state !== 'done') state = 'idle';
+    state = 'idle';
     draw();
   }
 

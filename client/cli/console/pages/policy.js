@@ -1,7 +1,8 @@
 // The editor for a namespace's policy. Validation is left to the server.
 
-import { allowed, attempt, named } from './store.js';
-import { TIME_UNITS, card, failure, field, form, h, later, make } from './view.js';
+import { later } from './loading.js';
+import { attempt, named, read } from './store.js';
+import { TIME_UNITS, card, failure, field, form, h, make } from './view.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 
@@ -95,5 +96,5 @@ function policyForm(ns, policy) {
 /** @param {string} ns */
 export const policyPage = ns => h('div.stack',
   make('a', { href: '#applications' }, '← All applications'),
-  later(attempt('SESSION.POLICY', ns).then(allowed).then(policy => policy ? policyForm(ns, policy)
+  later(() => read('SESSION.POLICY', ns).then(policy => policy ? policyForm(ns, policy)
     : h('p.card.empty', 'This account has no access to this policy.'))));

@@ -1,6 +1,6 @@
 // Detects the account's permissions, using commands that change nothing.
 
-import { ask, attempt, isDenied } from './store.js';
+import { ask, isDenied } from './store.js';
 
 // Permission probes. They have no effect, because an empty namespace name is never valid.
 export const TRIALS = {
@@ -18,10 +18,14 @@ export const TRIALS = {
   Cluster: [['INFO', 'cluster'], ['CLUSTER', 'SHARDS']],
 };
 
-/** Whether the account is known to be denied all of `commands`. @param {string[][]} commands */
+/**
+ * Whether the account is denied all of `commands`. Throws if no node answers. A node checks
+ * permissions before it needs a shard, so any other error means that a command is allowed.
+ * @param {string[][]} commands
+ */
 export async function lacks(commands) {
   for (const command of commands) {
-    const [reply] = await ask([command]).catch(() => []);
+    const [reply] = await ask([command]);
     if (!isDenied(reply) || !reply.message.includes(' to run ')) return false;
   }
   return true;
@@ -40,6 +44,7 @@ const NAMESPACE_TRIALS = {
   seeBlocks: ['SESSION.BLOCKED', 'USER', '-'],
   block: ['SESSION.BLOCK', ''],
   unblock: ['SESSION.UNBLOCK', ''],
+  friends: ['FRIEND.LIST', ''],
 };
 
 /**
@@ -48,10 +53,14 @@ const NAMESPACE_TRIALS = {
  */
 const permissions = new Map();
 
-/** @param {string} ns @param {keyof typeof NAMESPACE_TRIALS} right */
+/** @typedef {keyof typeof NAMESPACE_TRIALS} Right */
+
+/** Throws if no node answers. @param {string} ns @param {Right} right */
 export function mayIn(ns, right) {
   const [key, [name, ...rest]] = [`${right} ${ns}`, NAMESPACE_TRIALS[right]];
-  const result = permissions.get(key) ?? attempt(name, ns, ...rest).then(reply => !isDenied(reply));
+  const result = permissions.get(key)
+    ?? ask([[name, ns, ...rest]]).then(([reply]) => !isDenied(reply));
   permissions.set(key, result);
+  result.catch(() => permissions.delete(key));
   return result;
 }

@@ -1,19 +1,13 @@
 // The rows of the Sessions page: each session with its user's name and a button that ends it.
 
+import { persist } from './loading.js';
 import { ONLY_NAMES, addressOf, fieldsOf, labelOf, userName } from './names.js';
 import { mayIn } from './rights.js';
-import { ask, named, revoke } from './store.js';
+import { allowed, ask, named, revoke } from './store.js';
 import { confirmLogout, failure, h, make, moment, table } from './view.js';
-import { addressList, remarks } from './whereabouts.js';
+import { addressList, loginTime, remarks } from './whereabouts.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
-
-/**
- * Returns the login time. For a "remember me" login, that is the time of the original password
- * check.
- * @param {Fields} session
- */
-const loginTime = ({ user, created, auth_at }) => user ? Math.min(created, auth_at) : created;
 
 /** @param {string} ns @param {Fields} session @param {Fields} record */
 function userCell(ns, session, record = {}) {
@@ -35,7 +29,7 @@ function deviceCell(ns, session) {
 
 /**
  * Returns the function that draws a page, whose rows are pairs of a handle and a session.
- * @param {string} ns @param {HTMLElement | SVGElement} notice shows why a session was not ended
+ * @param {string} ns @param {HTMLElement | SVGElement} notice shows why a request has failed
  * @returns {Promise<import('./paged_list.js').Source['table']>}
  */
 export async function sessionTable(ns, notice) {
@@ -55,9 +49,15 @@ export async function sessionTable(ns, notice) {
     const ids = [...new Set(shown.map(each => each.user))].filter(id => id && !records.has(id));
     if (ids.length === 0) return;
     for (const id of ids) records.set(id, {});
-    const rows = await ask(ids.map(id => ['USER.GET', ns, id, ...ONLY_NAMES])).catch(() => []);
-    ids.forEach((id, i) => records.set(id, fieldsOf(rows[i])));
-    redraw();
+    try {
+      const rows = await persist(notice, async () =>
+        (await ask(ids.map(id => ['USER.GET', ns, id, ...ONLY_NAMES]))).map(allowed));
+      ids.forEach((id, i) => records.set(id, fieldsOf(rows[i])));
+      notice.replaceChildren();
+      redraw();
+    } catch (error) {
+      notice.replaceChildren(failure(error, 'The users’ names are missing. '));
+    }
   }
 
   /** @param {Fields} session @param {string} reason @param {() => void} redraw */
@@ -96,9 +96,11 @@ export async function sessionTable(ns, notice) {
         value: session.handle, click: event => confirmEnd(event, redraw),
         'aria-label': `End: user ${session.user} on ${session.name}`,
       }, 'End');
-    return table(['User', 'Device', 'Address', 'Logged in', 'Last used', ...mayEnd ? [''] : []],
+    const heads = ['User', 'Device', 'Address', 'Logged in', 'Last used', ...mayEnd ? [''] : []];
+    return h('div', table(heads,
       shown.map(each => [userCell(ns, each, records.get(each.user)), deviceCell(ns, each),
         addressList(each), moment(loginTime(each)), moment(each.seen),
-        ...mayEnd ? [endCell(each)] : []]));
+        ...mayEnd ? [endCell(each)] : []])),
+    !mayEnd && h('small', 'This account may not end sessions.'));
   };
 }

@@ -1,13 +1,15 @@
-// The Sessions page: a namespace's sessions, filtered by address, login time, agent and metadata.
+// The Sessions page: a namespace's sessions, filtered by address, login time, agent, metadata and
+// impersonation.
 
 import { endMatches } from './end_matches.js';
+import { later, namespacePage } from './loading.js';
 import { sessionsAddress } from './names.js';
 import { pagedList } from './paged_list.js';
 import { mayIn } from './rights.js';
 import { sessionTable } from './session_table.js';
-import { attempt, named, namespaces, read } from './store.js';
+import { attempt, named, read } from './store.js';
 import { sessionCount } from './user_list.js';
-import { failure, field, form, go, h, later, make, namespaceField } from './view.js';
+import { checkbox, failure, field, form, go, h, make, namespaceField } from './view.js';
 
 /** @typedef {{label: string, shown: string, options: string[]}} Condition */
 
@@ -25,7 +27,7 @@ function agentGlob(pattern) {
  * Converts the filter to search conditions. Throws if it is invalid.
  * @param {string[]} filter @returns {Condition[]}
  */
-function conditionsOf([ip, before, agent, meta, since]) {
+function conditionsOf([ip, before, agent, meta, since, acting]) {
   const pair = meta?.match(/^([^=]+)=(.*)$/s)?.slice(1) ?? [];
   if (meta && pair.length === 0) throw new Error('Meta must be NAME=VALUE, such as tenant=acme.');
   const time = (/** @type {string} */ ms) => new Date(Number(ms)).toLocaleString([],
@@ -36,6 +38,7 @@ function conditionsOf([ip, before, agent, meta, since]) {
     before ? { label: 'Logged in before', shown: time(before), options: ['BEFORE', before] } : [],
     agent ? { label: 'Agent', shown: agent, options: ['AGENT', agentGlob(agent)] } : [],
     meta ? { label: 'Meta', shown: meta, options: ['META', '1', ...pair] } : [],
+    acting ? { label: 'Acting as', shown: 'Another user', options: ['ACTING'] } : [],
   ].flat();
 }
 
@@ -47,7 +50,7 @@ function localTime(ms) {
 
 /** @param {string} ns @param {string[]} filter @param {string[]} names the namespaces to offer */
 function filterForm(ns, filter, names) {
-  const [ip = '', before = '', agent = '', meta = '', since = ''] = filter;
+  const [ip = '', before = '', agent = '', meta = '', since = '', acting = ''] = filter;
   const unixTime = (text = '') => text && String(Date.parse(text));
   /** @param {Record<string, string>} values */
   const submit = values => go(sessionsAddress(values.ns, { ...values, ip: values.ip?.trim(),
@@ -61,6 +64,7 @@ function filterForm(ns, filter, names) {
     field('Part of the agent, or a pattern with * and ?',
       { name: 'agent', value: agent, placeholder: 'Such as curl' }),
     field('Meta', { name: 'meta', value: meta, placeholder: 'NAME=VALUE' }),
+    checkbox('Only impersonations', { name: 'acting', ...acting && { checked: '' } }),
     h('button.solid', 'Find'));
 }
 
@@ -108,7 +112,7 @@ export async function impersonations({ ns, id }) {
         '“End all sessions” ends them.'),
       source.table(rows, redraw), mayEndAll && h('div.buttons',
         make('button.danger', { click: () => endMatches(ns, conditions) }, 'End all of these'))),
-  }, size => size ? undefined : Promise.resolve(h('div'))));
+  }, size => size ? undefined : () => null));
 }
 
 /** @param {string} ns @param {string[]} filter */
@@ -123,16 +127,12 @@ async function result(ns, filter) {
   const list = pagedList({
     ...await sessionSource(ns, options, notice),
     ...!isFiltered && { title: 'All sessions', noun: 'session', total: await sessionCount(ns) },
-  }, size => size ? undefined : Promise.resolve(h('p.card.empty',
+  }, size => size ? undefined : () => h('p.card.empty',
     size === undefined ? 'This account has no access to this namespace.'
-      : isFiltered ? 'No session matches.' : 'This namespace has no sessions.')));
-  return h('div.stack.matches', later(endButton(ns, conditions)), notice, list);
+      : isFiltered ? 'No session matches.' : 'This namespace has no sessions.'));
+  return h('div.stack.matches', later(() => endButton(ns, conditions)), notice, list);
 }
 
 /** @param {string[]} words the namespace, and the filter as in `sessionsAddress` */
-export function sessionsPage([wanted, ...filter]) {
-  const names = namespaces().catch(() => []);
-  const ns = wanted ? Promise.resolve(wanted) : names.then(([first = '']) => first);
-  return h('div.stack', later(ns.then(async name => filterForm(name, filter, await names))),
-    later(ns.then(name => result(name, filter))));
-}
+export const sessionsPage = ([wanted, ...filter]) =>
+  namespacePage(wanted, (ns, names) => filterForm(ns, filter, names), ns => result(ns, filter));

@@ -31,12 +31,19 @@ export function encode(text) {
     : String.fromCharCode(...new TextEncoder().encode(each))));
 }
 
+/** @returns {never} */
+function unreachable() {
+  throw new Error('The console is unreachable.');
+}
+
 /** @param {string} path @param {string} body @param {string} authorization */
 async function post(path, body = '', authorization = sessionStorage.ticket) {
   const response = await fetch(`api/${path}`, { method: 'POST', headers: { authorization }, body })
-    .catch(() => { throw new Error('The console is unreachable.'); });
-  const text = await response.text();
+    .catch(unreachable);
+  const text = await response.text().catch(unreachable);
   if (response.status === 401 && path !== 'login') leave('Your login has ended.');
+  // A proxy answers with a page of its own while the console is down.
+  if (response.status > 500 && !text.startsWith('The ')) unreachable();
   if (!response.ok) throw new Error(text);
   return text;
 }
@@ -110,6 +117,9 @@ export async function ask(commands) {
 /** @param {unknown} reply */
 export const isDenied = reply => reply instanceof Error && reply.message.startsWith('NOPERM');
 
+/** Whether a command will fail each time that it is sent. @param {any} reply */
+export const isRefused = reply => reply instanceof Error && /^(NOPERM|ERR) /.test(reply.message);
+
 /** The progress of a scan at `cursor`, from 0 to 1. @param {string} cursor */
 export const shareBefore = cursor => Number(cursor) / CURSOR_END;
 
@@ -150,9 +160,24 @@ export async function serverTime() {
   return time instanceof Error ? undefined : time[0] * 1000 + time[1] / 1000;
 }
 
-/** Whether a failover or slot migration has caused an error, so that a retry may succeed. */
+/** @type {Promise<number | undefined> | undefined} */
+let askedTime;
+
+/**
+ * Calls `act` when the server's clock has passed a unix time, unless that is weeks away. Because
+ * clocks differ, that takes at least a moment.
+ * @param {number} ms @param {() => unknown} act
+ */
+export async function atServerTime(ms, act) {
+  askedTime ??= serverTime().finally(() => { askedTime = undefined; });
+  const left = ms - (await askedTime ?? Date.now());
+  if (left < 2 ** 30) setTimeout(act, Math.max(left, 0) + 500);
+}
+
+/** Whether an outage, failover or slot migration has caused an error, so a retry may succeed. */
 export const isTransient = (/** @type {Error} */ error) =>
-  /^(TRYAGAIN|PARTIAL|UNCERTAIN|CLUSTERDOWN|LOADING|The \w+ is unreachable)/.test(error.message)
+  (/^(TRYAGAIN|PARTIAL|UNCERTAIN|CLUSTERDOWN|MASTERDOWN|LOADING|BUSY)\b/.test(error.message)
+    || /^The \w+ is unreachable/.test(error.message))
   && !error.message.endsWith(NEEDED_VERSION);
 
 /** @param {any[]} flat alternating names and values @returns {Fields} */
@@ -172,7 +197,7 @@ export async function namespaces() {
   let names = mayListNamespaces ? await read('SESSION.NAMESPACES') : undefined;
   if (!names) {
     mayListNamespaces = false;
-    const lines = (await askEach([['INFO', 'sessions']])).join('\n');
+    const lines = (await askEach([['INFO', 'sessions']])).flat().map(allowed).join('\n');
     names = lines.match(/^.+(?=:live=)/gm) ?? [];
   }
   return [...new Set(names)]

@@ -2,12 +2,14 @@
 
 import { accessCard } from './block.js';
 import { fieldsCard } from './fields.js';
+import { later } from './loading.js';
 import { ONLY_NAMES, addressOf, fieldsOf, firstLabel, userName } from './names.js';
+import { mayIn } from './rights.js';
 import { impersonations } from './sessions.js';
 import { ask, attempt, isDenied, named, read, revoke } from './store.js';
-import { card, confirmLogout, confirmThen, count, failure, h, later, make, moment, table }
+import { card, confirmLogout, confirmThen, count, failure, h, make, moment, table }
   from './view.js';
-import { addressList, hasLostId, remarks } from './whereabouts.js';
+import { addressList, hasLostId, loginTime, remarks } from './whereabouts.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 /** @typedef {{ns: string, id: string}} User */
@@ -40,7 +42,7 @@ function deviceCells(ns, session) {
   const { agent = '' } = named(session.meta);
   return [h('span', make('bdi.device', { title: agent }, session.name),
     h('small', h('code', session.handle)), remarks(ns, session)),
-  addressList(session), moment(session.created)];
+  addressList(session), moment(loginTime(session))];
 }
 
 /** @param {any[][]} sessions */
@@ -72,13 +74,14 @@ async function paged(command, draw) {
  * @param {User} user @param {((reason: string, ...which: string[]) => void) | false} end
  * @param {(label: string) => void} showLabel
  */
-async function devices({ ns, id }, end, showLabel) {
+function devices({ ns, id }, end, showLabel) {
   /** @param {string} label @param {string} question @param {string} of @param {string[]} which */
   const button = (label, question, of, which) => end && make('button.danger', {
     'aria-label': `${label}: ${of}`,
     click: () => confirmLogout(question, { ns, id }, of, reason => end(reason, ...which)),
   }, label);
-  const list = await paged(['SESSION.LIST', ns, id], async sessions => {
+  /** @param {any[][]} sessions */
+  async function draw(sessions) {
     if (sessions.length === 0) return h('p.empty', 'Not logged in anywhere.');
     showLabel(firstLabel(sessions));
     return h('div', table(['Device', 'Address', 'Logged in', 'Last used', 'Ends', ''],
@@ -86,9 +89,10 @@ async function devices({ ns, id }, end, showLabel) {
         ...deviceCells(ns, each), moment(each.seen), moment(each.deadline),
         button('End', 'End this session?', each.name, ['HANDLE', '1', each.handle])])),
     lostIdNotice(sessions));
-  }).catch(failure);
+  }
   return card('Devices', button('End all sessions', 'End all sessions?', 'all devices', ['ALL']),
-    list ?? h('p.empty', 'This account may not list them.'));
+    later(async () => await paged(['SESSION.LIST', ns, id], draw)
+      ?? h('p.empty', 'This account may not list them.')));
 }
 
 /** @param {User} user @param {(label: string) => void} showLabel */
@@ -97,9 +101,10 @@ async function ended({ ns, id }, showLabel) {
   const { sessions, cut, max } = named(await read('SESSION.ENDED', ns, id, 'WITHCUT') ?? []);
   if (!sessions) return null;
   showLabel(firstLabel(sessions));
+  // The history does not keep the time of the login.
   return card('Ended sessions', null, sessions.length === 0
     ? h('p.empty', 'None recorded. The policy’s “history” sets how long they are kept.')
-    : table(['Device', 'Address', 'Logged in', 'Ended', 'Why'], sessions.map(named).map(each => [
+    : table(['Device', 'Address', 'Visit began', 'Ended', 'Why'], sessions.map(named).map(each => [
       ...deviceCells(ns, each), moment(each.ended), whyCell(each)])),
   lostIdNotice(sessions), cut === 1 && h('p.notice.warn', sessions.length === max
     ? 'This list is cut: older sessions were dropped. '
@@ -161,6 +166,21 @@ async function erase({ ns, id }) {
     isDenied(left) && 'Friendships and requests remain: this account may not remove them.');
 }
 
+/** Says what the page leaves out for lack of a right. @param {User} user @param {Rights} may */
+async function missingRights({ ns }, may) {
+  const rights = Object.entries({
+    'list devices': mayIn(ns, 'list'), 'see ended sessions': mayIn(ns, 'ended'),
+    'end sessions': mayIn(ns, 'end'), 'see impersonations': mayIn(ns, 'filter'),
+    'see blocks': mayIn(ns, 'seeBlocks'), block: mayIn(ns, 'block'), unblock: mayIn(ns, 'unblock'),
+    'see friends': mayIn(ns, 'friends'), 'read the user’s fields': mayIn(ns, 'seeUsers'),
+    'edit fields': may('edit'), 'erase the user': may('erase'),
+  });
+  const granted = await Promise.all(rights.map(([, right]) => right));
+  const missing = rights.filter((_, i) => !granted[i]).map(([words]) => words);
+  return missing.length > 0 && h('small.rights',
+    `This account may not ${new Intl.ListFormat('en', { type: 'disjunction' }).format(missing)}.`);
+}
+
 /** @param {User} user @param {string} foundBy @param {Rights} may */
 export async function userPage(user, foundBy, may) {
   const row = await read('USER.GET', user.ns, user.id);
@@ -185,8 +205,8 @@ export async function userPage(user, foundBy, may) {
     showTitle();
   };
   const showSessions = () => sessions.replaceChildren(
-    later(devices(user, may('revoke') && end, showLabel(0))), later(impersonations(user)),
-    later(ended(user, showLabel(1))));
+    devices(user, may('revoke') && end, showLabel(0)), later(() => impersonations(user)),
+    later(() => ended(user, showLabel(1))));
   /** @param {string} text */
   function begin(text) {
     notice.replaceChildren(h('p.notice', text));
@@ -224,6 +244,6 @@ export async function userPage(user, foundBy, may) {
       record = saved;
       showTitle();
     })),
-    sessions, later(friends(user, row !== undefined)));
+    sessions, later(() => friends(user, row !== undefined)), later(() => missingRights(user, may)));
   return h('div.stack', notice, content);
 }

@@ -1,11 +1,12 @@
 // The user lists: all user records, users with a label, logged-in users and blocked users.
 
+import { persist } from './loading.js';
 import {
   LAST, NAME_FIELDS, ONLY_NAMES, addressOf, fieldsOf, firstLabel, folded, fullName,
   hasText, labelOf,
 } from './names.js';
 import { mayIn } from './rights.js';
-import { CURSOR_END, allowed, ask, attempt, isDenied, named, read } from './store.js';
+import { CURSOR_END, allowed, ask, atServerTime, attempt, isDenied, named, read } from './store.js';
 import { h, make, moment, table } from './view.js';
 
 /** @typedef {import('./paged_list.js').Source} Source */
@@ -15,8 +16,9 @@ const MATCHES_MAX = 8;
 const PATTERN_BYTES_MAX = 1024;
 const SAMPLE_USERS = 1000;
 const LABEL_PAGE_SESSIONS = '5000';
+const UNKNOWN = 'Unknown';
 /** @type {Record<string, string>} */
-const TONES = { Blocked: 'bad', 'Logged in': 'good', 'Logged out': '', Unknown: 'warn' };
+const TONES = { Blocked: 'bad', 'Logged in': 'good', 'Logged out': '', [UNKNOWN]: 'warn' };
 
 /** @param {string} [status] */
 const badge = status => status && h(`span.badge.${TONES[status]}`, status);
@@ -31,8 +33,8 @@ async function matchOptions(ns, text) {
   const sample = [];
   let [cursor, stepsLeft] = ['0', 100];
   do {
-    const page = await attempt('USER.SCAN', ns, 'CURSOR', cursor, 'COUNT', '500', ...ONLY_NAMES);
-    if (page instanceof Error) break;
+    const page = await read('USER.SCAN', ns, 'CURSOR', cursor, 'COUNT', '500', ...ONLY_NAMES);
+    if (!page) break;
     cursor = page[0];
     sample.push(...page[1]);
   } while (cursor !== '0' && sample.length < SAMPLE_USERS && --stepsLeft > 0);
@@ -61,41 +63,52 @@ function usersTable(ns, heads, rows, firstIds = []) {
 }
 
 /**
- * Whether each user is blocked or logged in, as far as the account may see it.
- * @param {string} ns @param {string[]} ids @returns {Promise<string[]>} keys of TONES, or ''
- */
-async function statuses(ns, ids) {
-  const [mayList, maySeeBlocks] = await Promise.all([mayIn(ns, 'list'), mayIn(ns, 'seeBlocks')]);
-  const [lists, blocks] = await Promise.all([
-    mayList ? ids.map(id => ['SESSION.LIST', ns, id, 'COUNT', '1']) : [],
-    maySeeBlocks ? ids.map(id => ['SESSION.BLOCKED', ns, 'USER', id]) : [],
-  ].map(commands => ask(commands).catch(error => ids.map(() => error))));
-  return ids.map((_, i) => {
-    if (Array.isArray(blocks[i])) return 'Blocked';
-    if (lists[i]?.[1]?.length > 0) return 'Logged in';
-    if (lists[i] instanceof Error || blocks[i]) return 'Unknown';
-    return mayList ? 'Logged out' : '';
-  });
-}
-
-/**
  * Returns a function that appends a cell to each row of a page. It loads the missing values, and
- * then redraws the page.
- * @param {(ids: string[]) => Promise<string[]>} load @param {(value?: string) => unknown} cell
+ * then redraws the page. While they cannot be loaded, they are UNKNOWN.
+ * @param {(ids: string[], reload: (id: string) => void) => Promise<string[]>} load
+ * @param {(value?: string) => unknown} cell
  */
 function lazyColumn(load, cell) {
   /** @type {Map<string, string>} */
   const values = new Map();
+  const address = location.hash;
+  /** @param {string[]} ids @param {() => void} redraw */
+  function fill(ids, redraw) {
+    /** @param {string[]} all */
+    function show(all) {
+      ids.forEach((id, i) => values.set(id, all[i] ?? UNKNOWN));
+      redraw();
+    }
+    const isShown = () => location.hash === address;
+    const loadOnce = () => load(ids, id => isShown() && fill([id], redraw)).then(show, error => {
+      show([]);
+      throw error;
+    });
+    persist(h('div'), loadOnce, isShown).catch(() => {});
+  }
   /** @param {Row[]} rows @param {() => void} redraw */
   return (rows, redraw) => {
     const fresh = rows.map(([id]) => id).filter(id => !values.has(id));
     for (const id of fresh) values.set(id, '');
-    if (fresh.length > 0) {
-      load(fresh).then(all => all.forEach((each, i) => values.set(fresh[i], each))).then(redraw);
-    }
+    if (fresh.length > 0) fill(fresh, redraw);
     return rows.map(row => [...row, cell(values.get(row[0]))]);
   };
 }
+
+/** Whether a user is blocked or logged in, as far as the account may see it. @param {string} ns */
+const statusColumn = ns => lazyColumn(async (ids, reload) => {
+  const [mayList, maySeeBlocks] = await Promise.all([mayIn(ns, 'list'), mayIn(ns, 'seeBlocks')]);
+  const [lists, blocks] = await Promise.all([
+    mayList ? ids.map(id => ['SESSION.LIST', ns, id, 'COUNT', '1']) : [],
+    maySeeBlocks ? ids.map(id => ['SESSION.BLOCKED', ns, 'USER', id]) : [],
+  ].map(async commands => (await ask(commands)).map(allowed)));
+  return ids.map((id, i) => {
+    if (!blocks[i]) return lists[i]?.[1].length > 0 ? 'Logged in' : lists[i] ? 'Logged out' : '';
+    const { until } = named(blocks[i]);
+    if (until) atServerTime(until, () => reload(id));
+    return 'Blocked';
+  });
+}, badge);
 
 /**
  * Lists the users in `ids`, followed by the user records whose email or name contains `text`.
@@ -110,10 +123,10 @@ export async function tableUsers(ns, text, total, ids) {
   }
   const match = text ? await matchOptions(ns, text) : [];
   const known = await ask(ids.map(id => ['USER.GET', ns, id, ...ONLY_NAMES]));
-  const withStatus = lazyColumn(fresh => statuses(ns, fresh), badge);
+  const withStatus = statusColumn(ns);
   return {
     title: 'Users', noun: text ? 'result' : 'user', unit: 'user', total: Number(total),
-    known: ids.map((id, i) => row(id, known[i])),
+    known: ids.map((id, i) => row(id, allowed(known[i]))),
     table: (rows, redraw) =>
       usersTable(ns, ['Id', 'Email', 'Username', 'Name', 'Status'], withStatus(rows, redraw), ids),
     async step(...options) {
@@ -140,7 +153,7 @@ function historyGap(reply) {
  *   why the search was incomplete
  */
 export function labelledUsers(ns, text) {
-  const withStatus = lazyColumn(ids => statuses(ns, ids), badge);
+  const withStatus = statusColumn(ns);
   const parts = [[], ['ENDED']];
   let [part, cursor] = [0, '0'];
   /** The newest label of each user. @type {Map<string, string>} */
@@ -215,7 +228,7 @@ export async function labelsOf(ns, ids) {
   const [lists, histories] = await Promise.all([
     mayList ? ids.map(id => ['SESSION.LIST', ns, id, 'COUNT', '10']) : [],
     mayEnded ? ids.map(id => ['SESSION.ENDED', ns, id]) : [],
-  ].map(commands => ask(commands).catch(() => [])));
+  ].map(async commands => (await ask(commands)).map(allowed)));
   return ids.map((_, i) => firstLabel([lists[i]?.[1], histories[i]].filter(Array.isArray).flat()));
 }
 
@@ -224,6 +237,7 @@ export function blockedUsers(ns) {
   const withLabel = lazyColumn(ids => labelsOf(ns, ids), label => label);
   return {
     title: 'Blocked users', noun: 'user', unit: 'block', known: [], total: NaN,
+    until: ([, block]) => block.until,
     table: (rows, redraw) => usersTable(ns,
       ['User', 'Label', 'Reason', 'Blocked by account', 'Since', 'Until'],
       withLabel(rows, redraw).map(([user, { reason, by, since, until }, label]) => [user, label,

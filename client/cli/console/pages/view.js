@@ -65,37 +65,8 @@ export const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 export const failure = (error, lead = '') =>
   make('p.notice.bad', { role: 'alert' }, lead, error instanceof Error && error.message);
 
-/** A placeholder that is filled when `content` resolves. @param {Promise<Child>} content */
-export function later(content) {
-  const place = h('div', h('p.empty', 'Loading…'));
-  content.catch(failure).then(node => place.replaceChildren(...node ? [node] : []));
-  return place;
-}
-
 /** @param {string} label @param {() => unknown} click */
 export const action = (label, click) => make('button', { type: 'button', click }, label);
-
-/**
- * An element that is redrawn periodically while it is on the page. After an error, its last content
- * is dimmed.
- * @param {number} pauseMs @param {() => Promise<Child[]>} draw
- */
-export function live(pauseMs, draw) {
-  const [trouble, content] = [h('div'), h('div', h('p.empty', 'Loading…'))];
-  (async () => {
-    do {
-      try {
-        update(content, h('div.stack', ...await draw()));
-        trouble.replaceChildren();
-      } catch (error) {
-        update(trouble, h('div', failure(error, 'Not up to date. ')));
-        content.classList.add('stale');
-      }
-      await pause(pauseMs);
-    } while (content.isConnected);
-  })();
-  return h('div.stack', trouble, content);
-}
 
 /** @param {Child} title @param {Child} aside @param {...Child} children */
 export const card = (title, aside, ...children) =>
@@ -115,6 +86,10 @@ export const facts = pairs =>
 export const field = (label, attributes, hint) => h('label', label,
   make('input', { autocapitalize: 'none', spellcheck: 'false', ...attributes }),
   hint && h('small', hint));
+
+/** @param {Child} label @param {Record<string, string>} attributes */
+export const checkbox = (label, attributes) =>
+  h('label.check', make('input', { type: 'checkbox', ...attributes }), label);
 
 /** @param {string} value @param {string[]} names the namespaces to offer */
 export const namespaceField = (value, names) => h('div',
@@ -137,7 +112,8 @@ export const form = (kind, submit, ...children) => make(kind, {
     // FormData would replace the lone surrogates that stand for bytes which are not UTF-8.
     /** @type {NodeListOf<HTMLInputElement | HTMLSelectElement>} */
     const inputs = /** @type {HTMLFormElement} */ (event.target).querySelectorAll('[name]');
-    submit(Object.fromEntries([...inputs].map(({ name, value }) => [name, value])));
+    submit(Object.fromEntries([...inputs].map(input =>
+      [input.name, input.matches('[type=checkbox]:not(:checked)') ? '' : input.value])));
   },
 }, ...children);
 
@@ -163,6 +139,11 @@ export function confirmThen(question, detail, yes, act, reason) {
     dialog.close();
     act();
   }
+  reason?.input.addEventListener('keydown', event => {
+    if (event.key !== 'Enter' || event.isComposing) return;
+    event.preventDefault();  // or the key would press the button that gets the focus back
+    click();
+  });
   dialog.append(h('h2', question), h('p', detail), reason?.label ?? '', h('div.buttons',
     make('button', { autofocus: '', click: () => dialog.close() }, 'Cancel'),
     make('button.danger.solid', { click }, yes)));

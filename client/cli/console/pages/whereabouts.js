@@ -1,10 +1,18 @@
-// Shows a session's IP addresses, its binding, whom it acts as, and the use of a replaced id.
+// Shows a session's login time and IP addresses, its binding, whom it acts as, and the use of a
+// replaced id.
 
 import { addressOf } from './names.js';
 import { named } from './store.js';
 import { date, distance, h, make } from './view.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
+
+/**
+ * The time of the login, which may be long after the visit began. For a "remember me" login, that
+ * is the time of the original password check.
+ * @param {Fields} session
+ */
+export const loginTime = ({ created, auth_at }) => auth_at || created;
 
 /** @param {Fields} session */
 const boundBadge = session => session.bound === 1
