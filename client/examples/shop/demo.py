@@ -29,7 +29,7 @@ The shop     {site}/
 
 The console  {console}/
   admin            {STORE_PASSWORD}  (lists and edits users, and sees plots and nodes)
-  support          {SUPPORT_PASSWORD}  (only finds users, and ends their sessions)
+  support          {SUPPORT_PASSWORD}  (finds users, ends their sessions, and blocks them)
 
 The nodes    {nodes}
   REDISCLI_AUTH={STORE_PASSWORD} {cli} -p {port} cluster status

@@ -17,9 +17,10 @@ ACCOUNTS = {
     "admin": ("STORE_PASSWORD", "+@all ~* &*"),
     "shop": ("SHOP_PASSWORD", "+@session +@id +@user +@friend -@dangerous ns:shop "
                               "+subscribe +incr +expire +del ~shop:*"),
-    "support": ("SUPPORT_PASSWORD", "+session.list +session.ended +session.revoke +user.id "
-                                    "+session.scan +session.blocked +user.count +time "
-                                    "+session.namespaces +friend.list +cluster|status ns:*"),
+    "support": ("SUPPORT_PASSWORD", "+session.list +session.scan +session.ended +session.revoke "
+                                    "+session.blocked +session.block +session.unblock "
+                                    "+session.namespaces +user.id +user.count +friend.list "
+                                    "+cluster|status +time ns:*"),
 }
 PASSWORDS = ["SITE_PASSWORD", *(variable for variable, _ in ACCOUNTS.values())]
 NAMES = "Ana Ben Chloe Dev Emil Farah Goran Hana Ivo Jun Kofi Lena".split()
@@ -39,7 +40,8 @@ def add_person(store: Cloakroom, name: str, password_hash: str) -> str:
         return user.id
     number = store.next_id()
     store.create_user(number, {"email": email, "username": name, "pw": password_hash})
-    tokens = [store.login(number, meta={"agent": agent, "ip": f"203.0.113.{number % 80 * 3 + i}"})
+    tokens = [store.login(number, meta={"agent": agent, "ip": f"203.0.113.{number % 80 * 3 + i}",
+                                        "user_label": email})
               for i, agent in enumerate(AGENTS)]
     store.logout(tokens[(number + 1) % len(tokens)])
     return str(number)

@@ -1,5 +1,6 @@
 """An example shop with Cloakroom as its only database for sessions, users and friendships."""
 
+import contextlib
 import secrets
 import threading
 import time
@@ -27,9 +28,11 @@ PRICES = {"coat": 120, "hat": 35, "umbrella": 24}
 FOR_VISITORS = ("home", "add_to_cart", "remove_from_cart", "sign_up", "log_in")
 TRIES_MAX = 10  # Password attempts per user and minute.
 STREAMS_MAX = 56  # Each event stream occupies a server thread.
+PASSWORD_CHANGED = "password changed"  # Support reads this reason in the console.
 REASONS = {"logout": "you asked for it",
            "revoked": "this session was ended from another device",
            "support": "our support has ended this session",
+           "password": "your password was changed on another device",
            "blocked": "your account was blocked",
            "cap": "you have logged in on too many other devices",
            "reuse": "somebody has used an old cookie of yours",
@@ -67,10 +70,14 @@ def identify() -> Page | None:
         return None
     if session.new and (ended := session.why_ended()):
         by_support = ended.reason == "revoked" and ended.by != app.config["STORE_USER"]
-        reason = "support" if by_support else ended.reason
+        is_password_change = ended.reason == "revoked" and ended.detail == PASSWORD_CHANGED
+        reason = "support" if by_support else "password" if is_password_change else ended.reason
         return go("log_in", f"You were logged out because {REASONS[reason]}.", "problem")
     g.user = store().get_user(session["user"]) if "user" in session else None
     if g.user is None and request.endpoint not in (*FOR_VISITORS, None):
+        if request.method == "POST" and request.endpoint == "change_password":
+            abort(403, "Please log in again. If you have sent this form twice, the first one has "
+                       "changed your password, so use the new one.")
         return go("log_in")
     if g.user and request.endpoint in ("log_in", "sign_up"):
         return go("home")
@@ -98,6 +105,8 @@ def explain(error: HTTPException) -> Page:
     cause = getattr(error, "original_exception", None)
     if isinstance(error, CSRFError):
         title, text = "This form has expired", "Nothing was changed. Load the page again."
+        if request.endpoint == "sign_up":
+            text = "If you have sent it twice, your account exists, so log in. Or sign up again."
     elif isinstance(cause, (Error, redis.RedisError)):
         text, status = g.get("if_it_fails", "Please try again in a moment."), 503
         if request.method != "POST":
@@ -176,6 +185,7 @@ def try_login(email: str, password: str) -> bool:
     # If the password changed during verification, `auth_at` makes the store reject the login.
     session.auth_at = user.at
     session["user"], session.permanent = user.id, True
+    session["email"] = user.fields["email"]  # The label by which support finds her: see site.py.
     # An attacker who planted the visitor's cookie would know the CSRF token.
     session.pop("csrf_token", None)
     try:
@@ -201,6 +211,11 @@ def sign_up() -> Page:
                 "email": form.email.data, "username": form.username.data,
                 "pw": HASHER.hash(form.password.data)})
         except Taken as taken:
+            # After a double click, the first request has created this very account.
+            user = store().find_user("email", form.email.data)
+            if (user and user.fields["username"] == form.username.data
+                    and try_login(form.email.data, form.password.data)):
+                return go("home", f"Welcome, {form.username.data}!")
             form[taken.field].errors.append("That belongs to another account.")
         else:
             is_in = try_login(form.email.data, form.password.data)
@@ -273,31 +288,42 @@ def events() -> Page:
     return response
 
 
-def is_confirmed(form: forms.ChangePassword | forms.DeleteAccount) -> bool:
-    if form.validate_on_submit():
-        if is_password(g.user, form.password.data):
+def store_password(form: forms.ChangePassword) -> bool:
+    """Returns whether the new password is in force. Otherwise the form says why not."""
+    knows_old = is_password(g.user, form.password.data)
+    if knows_old:
+        with contextlib.suppress(VersionConflict, NoUser):
+            store().set_user(g.user.id, {"pw": HASHER.hash(form.new_password.data)},
+                             if_version=g.user.version)
             return True
-        form.password.errors.append("Wrong password.")
+    # After a double click, the first request has stored it.
+    if is_password(store().get_user(g.user.id), form.new_password.data):
+        return True
+    form.password.errors.append("Not changed: another device has changed the account."
+                                if knows_old else "Wrong password.")
     return False
 
 
 @app.route("/password", methods=["GET", "POST"])
 def change_password() -> Page:
     form = forms.ChangePassword()
-    if is_confirmed(form):
-        g.if_it_fails = ("Other devices may still be logged in. Change the password again; "
-                         "the new one may be in force already.")
-        try:
-            store().set_user(g.user.id, {"pw": HASHER.hash(form.new_password.data)},
-                             if_version=g.user.version)
-        except (VersionConflict, NoUser):
-            return go("account", "Not changed: another device has changed the account.", "problem")
+    g.if_it_fails = ("Other devices may still be logged in. Change the password again; "
+                     "the new one may be in force already.")
+    if form.validate_on_submit() and store_password(form):
         # End other devices after the change, or the old password could still log in afterwards.
-        session.end_other_devices()
+        session.end_other_devices(reason=PASSWORD_CHANGED)
         session.reauth()  # The new id invalidates any stolen copy of this device's cookie.
         return go("account", "Your password is changed, and your other devices are logged out.")
     return render_template("form.html", title="Change password", form=form,
                            note="This logs out your other devices.")
+
+
+def is_confirmed(form: forms.DeleteAccount) -> bool:
+    if form.validate_on_submit():
+        if is_password(g.user, form.password.data):
+            return True
+        form.password.errors.append("Wrong password.")
+    return False
 
 
 @app.route("/delete", methods=["GET", "POST"])

@@ -58,7 +58,7 @@ def main() -> None:
                  "`./dev run` starts a server. If it has a password, set STORE_PASSWORD.")
     try:
         app.session_interface = CloakroomInterface(
-            client, NAMESPACE, user="user", record_addresses=True,
+            client, NAMESPACE, user="user", label="email", record_addresses=True,
             bind_to_device=options.bind_to_device and {"max_age": options.device_max_age})
     except ValueError as error:
         parser.error(f"--device-max-age: {error}")

@@ -21,7 +21,8 @@ def step(store: Cloakroom, tokens: list[str]) -> None:
         store.logout(tokens[0])
         del tokens[0]
     elif user := store.find_user("username", random.choice(NAMES[len(NAMES) // 2:])):
-        meta = {"agent": random.choice(AGENTS), "ip": f"198.51.100.{random.randrange(1, 255)}"}
+        meta = {"agent": random.choice(AGENTS), "ip": f"198.51.100.{random.randrange(1, 255)}",
+                "user_label": user.fields["email"]}
         tokens.append(store.login(user.id, meta=meta, auth_at=user.at))
 
 

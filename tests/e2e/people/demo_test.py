@@ -16,9 +16,16 @@ import redis
 
 import servers
 from browser import Browser
+from console_test import support_rules
 
 PHONE = "Mozilla/5.0 (Android 14; Mobile; rv:128.0) Gecko/128.0 Firefox/128.0"
 EMAIL, PASSWORD, NEW_PASSWORD = "zoe@example.org", "first of Zoë", "second of Zoë"
+
+
+def is_alive(node):
+    with contextlib.suppress(redis.ConnectionError):
+        return node.ping()
+    return False
 
 
 class DemoTest(unittest.TestCase):
@@ -52,9 +59,16 @@ class DemoTest(unittest.TestCase):
         self.assertIn(text, browser.text(selector))
         self.assertFalse(browser.overflows())
 
-    def assert_logged_out(self, browser):
+    def double_click(self, browser, label):
+        """The second click comes while the site hashes a password."""
+        browser.execute_script("""const button = document.querySelector('form.fields button');
+            button.click();
+            setTimeout(() => button.click(), 30);""")
+        browser.until(lambda: browser.texts("h1") != [label], "next page")
+
+    def assert_logged_out(self, browser, cause="this session was ended"):
         """The open page goes to the login by itself."""
-        browser.sees("You were logged out because this session was ended", "main")
+        browser.sees(f"You were logged out because {cause}", "main")
         self.assertEqual(browser.current_url, self.site + "login")
         self.assert_shows(browser, "Log in", "nav")
 
@@ -70,7 +84,7 @@ class DemoTest(unittest.TestCase):
         self.assert_shows(desk, "That belongs to another account")
         desk.shoot("site-sign-up")
         desk.fill(email=EMAIL, password=PASSWORD)
-        desk.follow("Sign up")
+        self.double_click(desk, "Sign up")
         self.assert_shows(desk, "Hello, Zoë")
         self.assertEqual(desk.texts("#cart li"), ["2 × Hat Remove", "Total €70"])
         self.assertNotEqual(desk.get_cookie("shop")["value"], visitor)
@@ -127,6 +141,15 @@ class DemoTest(unittest.TestCase):
         before = desk.until(logins, "answer of all nodes")
         desk.until(lambda: logins() > before, "traffic")
 
+    def lose_all_nodes(self, desk):
+        processes = [node.info()["process_id"] for node in self.nodes]
+        for process in processes:
+            os.kill(process, signal.SIGKILL)
+        desk.until(lambda: not any(os.path.exists(f"/proc/{each}") for each in processes), "end")
+        self.restart_nodes(desk)
+        self.log_in(desk, "ana@example.org", self.password_of("ana@example.org"))
+        self.assert_shows(desk, "Hello, Ana")
+
     def end_devices(self, desk, phone):
         desk.follow("Account")
         first, second = desk.texts("#devices li")
@@ -156,6 +179,12 @@ class DemoTest(unittest.TestCase):
         desk.click("Yes, log out")
         desk.sees("Revoked by support")
         phone.sees("You were logged out because our support")
+        desk.fill(user="ben@ex\n")
+        desk.sees("Users with a matching label")
+        node = next(node for node in self.nodes if is_alive(node))
+        rules = next(line for line in node.acl_list() if line.startswith("user support ")).split()
+        self.assertCountEqual([rule for rule in rules if rule.startswith(("+", "ns:"))],
+                              support_rules(), "the manual's account")
 
     def change_password(self, desk, phone):
         for browser in (desk, phone):
@@ -163,9 +192,9 @@ class DemoTest(unittest.TestCase):
         desk.follow("Account")
         desk.follow("Change password")
         desk.fill(password=PASSWORD, new_password=NEW_PASSWORD)
-        desk.follow("Change password")
+        self.double_click(desk, "Change password")
         self.assert_shows(desk, "this device")
-        self.assert_logged_out(phone)
+        self.assert_logged_out(phone, "your password was changed")
         self.log_in(phone, EMAIL, PASSWORD)
         self.assert_shows(phone, "Wrong email or password")
         self.log_in(phone, EMAIL, NEW_PASSWORD)
@@ -201,6 +230,7 @@ class DemoTest(unittest.TestCase):
         self.delete_account(desk, phone)
         self.assertEqual(desk.errors() + phone.errors(), [])
         self.restart_nodes(desk)
+        self.lose_all_nodes(desk)
 
         with open(f"/proc/{self.demo.pid}/task/{self.demo.pid}/children") as file:
             children = file.read().split()

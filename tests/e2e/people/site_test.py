@@ -9,6 +9,7 @@ import subprocess
 import sys
 import unittest
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import argon2
@@ -42,7 +43,8 @@ class PagesTest(unittest.TestCase):
     def setUp(self):
         server = self.enterContext(servers.cloakroom("--appendonly", "no", "--save", ""))
         self.client = self.enterContext(redis.Redis("127.0.0.1", server.port))
-        shop.app.session_interface = CloakroomInterface(self.client, "shop", user="user")
+        shop.app.session_interface = CloakroomInterface(self.client, "shop", user="user",
+                                                        label="email")
         shop.app.secret_key, shop.app.logger.disabled = "of the test", True
         shop.HASHER = argon2.PasswordHasher(time_cost=1, memory_cost=8, parallelism=1)
         self.store = shop.app.session_interface.cloakroom
@@ -71,9 +73,53 @@ class PagesTest(unittest.TestCase):
         self.assertEqual((len(self.store.devices(1)), is_in(self.ana)), (1, True))
 
     def test_password_change_fails_if_a_concurrent_change_came_first(self):
-        self.before("USER.SET", lambda: self.store.set_user(1, {"pw": "first"}))
+        first = shop.HASHER.hash("first")
+        self.before("USER.SET", lambda: self.store.set_user(1, {"pw": first}))
         self.assertIn("Not changed", post(self.ana, "/password", **ANA, new_password="8" * 8).text)
-        self.assertEqual(self.store.get_user(1).fields["pw"], "first")
+        self.assertEqual(self.store.get_user(1).fields["pw"], first)
+
+    def click_twice(self, device, path, overlap, **fields):
+        """Sends a form twice. The first request runs while the second is about to send the command
+        `overlap`, or else before it. The browser keeps only the second reply."""
+        form = {"csrf_token": csrf_token(device), **fields}
+        cookie = next(each.value for each in device.cookie_jar)
+
+        def first():
+            browser = shop.app.test_client(use_cookies=False)
+            with ThreadPoolExecutor() as pool:
+                pool.submit(browser.post, path, data=form,
+                            headers={"Cookie": f"shop={cookie}"}).result()
+        if overlap:
+            self.before(overlap, first)
+        else:
+            first()
+        return device.post(path, data=form, follow_redirects=True).text
+
+    def test_a_double_click_on_sign_up_logs_in_as_one_device(self):
+        ben = {**ANA, "email": "ben@example.org", "username": "Ben"}
+        post(self.other, "/cart/hat/add")
+        page = self.click_twice(self.other, "/signup", "ID.NEXT", **ben)
+        self.assertRegex(page, "(?s)Hello, Ben.*/cart/hat/remove")
+        [device] = self.store.devices(self.store.find_user("username", "Ben").id)
+        self.assertEqual(device.meta["user_label"], ben["email"])
+        late = self.click_twice(shop.app.test_client(), "/signup", None, **{
+            **ANA, "email": "c@example.org", "username": "Chloe"})
+        self.assertIn("your account exists, so log in", late)
+
+    def test_a_double_click_on_change_password_keeps_the_login(self):
+        passwords = [ANA["password"], *(f"number {i} of Ana" for i in range(5))]
+        for overlap, old, new in zip(("USER.GET", "INCR", "USER.SET", "SESSION.REVOKE"),
+                                     passwords, passwords[1:]):
+            with self.subTest(overlap):
+                self.store.login(1)
+                page = self.click_twice(self.ana, "/password", overlap, password=old,
+                                        new_password=new)
+                self.assertIn("Your password is changed", page)
+                self.assertEqual((len(self.store.devices(1)), is_in(self.ana)), (1, True))
+                self.assertEqual(self.store.ended_devices(1)[0].detail, "password changed")
+        late = self.click_twice(self.ana, "/password", None, password=passwords[4],
+                                new_password=passwords[5])
+        self.assertIn("the first one has changed your password", late)
 
     def test_failed_revocation_is_never_shown_as_a_success(self):
         for path, error, told in (
@@ -86,10 +132,10 @@ class PagesTest(unittest.TestCase):
             self.assertRegex(page.text, f"(?s){told}.*devices may still be logged in")
 
     def test_store_outage_does_not_log_the_user_out(self):
-        self.before("SESSION.GET", mock.Mock(side_effect=redis.ConnectionError()))
-        with self.ana.get("/static/shop.css") as style:
-            self.assertEqual(style.status_code, 200)
-        self.assertEqual(self.ana.get("/").status_code, 503)
+        with mock.patch.object(self.client, "execute_command", side_effect=redis.ConnectionError):
+            with self.ana.get("/static/shop.css") as style:
+                self.assertEqual(style.status_code, 200)
+            self.assertEqual(self.ana.get("/").status_code, 503)
         self.assertTrue(is_in(self.ana))
 
     def test_site_tells_the_user_why_the_session_ended(self):
@@ -137,7 +183,8 @@ class PagesTest(unittest.TestCase):
 
     def test_wrong_passwords_on_all_forms_count_toward_one_rate_limit(self):
         wrong = {**ANA, "password": "wrong", "new_password": "second of Ana"}
-        for path in ("/password", "/delete") * (shop.TRIES_MAX // 2):
+        # A password change tests two passwords, because it may be the second of a double click.
+        for path in ("/password", "/delete", "/delete", "/delete") * (shop.TRIES_MAX // 5):
             self.assertIn("Wrong password", post(self.ana, path, **wrong).text)
         self.assertEqual(post(self.other, "/login", **ANA).status_code, 429)
         self.assertGreater(self.client.ttl("shop:tries:1"), 0)
@@ -145,7 +192,9 @@ class PagesTest(unittest.TestCase):
     def test_forms_explain_invalid_input(self):
         for change, told in (({"email": "\U000e0080@a"}, "no email"), ({"email": ""}, "required"),
                              ({"username": "<b>"}, "has letters"), ({"password": "7"}, "between 8"),
-                             ({"email": "b@example.org"}, "another account")):
+                             ({"email": "b@example.org"}, "another account"),
+                             ({"username": "Anna"}, "another account"),
+                             ({"password": "not that of Ana"}, "another account")):
             self.assertIn(told, post(self.other, "/signup", **{**ANA, **change}).text)
         for name in ("Ana", "Nobody"):
             self.assertIn("Nobody else", post(self.ana, "/friends", username=name).text)
