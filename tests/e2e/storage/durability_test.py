@@ -13,6 +13,7 @@ import time
 import unittest
 
 import servers
+from clusters import ShardsCase
 from on_disk import InFolder, info, kill, tool, wait_for
 from resp import ReplyError, encode
 from slow import slow
@@ -39,6 +40,17 @@ class WaitAofTest(InFolder):
                     client.socket.shutdown(socket.SHUT_WR)
                     self.assertEqual([client.read(), client.read()], [0, b"PONG"])
                     self.assertRaises(EOFError, client.read)
+
+
+@slow
+class WaitAcrossShardsTest(ShardsCase):
+    def test_a_client_that_has_left_during_a_wait_without_a_timeout_is_closed(self):
+        node = self.grow(2, 0)[0]
+        observer = self.connect(node)
+        with contextlib.closing(node.connect()) as client:
+            client.call("CLIENT", "SETNAME", "gone")
+            client.send_bytes(encode(("WAIT", 1, 0)) + encode(("PING",)))
+        wait_for(lambda: b"name=gone" not in observer.call("CLIENT", "LIST"), 60)
 
 
 @slow
