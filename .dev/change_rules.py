@@ -125,7 +125,7 @@ RULES = (
     Rule("the chart's tests check its commands", r"docs/kubernetes\.md", "chart"),
     Rule("it lists the alerts", r"docs/(operations|standby-region)\.md", "users"),
     Rule("the queues' tests use its account", r"docs/queues\.md", "users"),
-    Rule("it has benchmark tables", r"docs/(performance|sharding)\.md store/rows/FRIENDSHIPS\.md",
+    Rule("it has benchmark tables", r"bench/RESULTS\.md docs/(performance|sharding|tables)\.md",
          "long:bench"),
     Rule("the console's tests use its account", r"docs/console\.md", "long:browser"),
 

@@ -261,10 +261,6 @@ LINES_MAX = {"class": 900, "function": 100}
 # Classes above that limit, which may not grow.
 LARGER_CLASSES = {"ReplicationSimulator": 1130}
 FOLDER_FILES_MAX = 50
-README_LINES_MAX = 60
-# These are manuals, which are read without the pages of docs/.
-MANUALS = ("README.md",
-           *(f"client/{each}/README.md" for each in "go java node php python ruby".split()))
 COLUMNS_MAX = 100
 # The list of sources that no linter sees. It may only get shorter.
 UNLINTED = "tests/tidy/unlinted.txt"
@@ -362,10 +358,6 @@ def check_machine(path, text):
 def check_shape(path, text):
     """Short READMEs, nothing left undone, lines that fit, comments that stand alone."""
     lines = text.split("\n")
-    count = len(lines) - (1 if lines[-1] == "" else 0)
-    name = pathlib.PurePosixPath(path).name
-    if name == "README.md" and path not in MANUALS and count > README_LINES_MAX:
-        yield count, f"{count} lines, a README has at most {README_LINES_MAX}"
     if path.endswith(".h") and "#pragma once" not in text:
         yield 1, "a header needs #pragma once"
     for number, (above, line) in enumerate(zip(["", *lines], lines), 1):

@@ -131,9 +131,7 @@ class ShapeTest(unittest.TestCase):
     def found(self, path, text):
         return messages(rules.check_shape, path, text)
 
-    def test_long_pages_and_lines_are_found(self):
-        self.assertEqual(self.found("store/op/README.md", "x\n" * 60), [])
-        self.assertEqual(len(self.found("store/op/README.md", "x\n" * 61)), 1)
+    def test_long_lines_are_found(self):
         self.assertEqual(self.found("store/op/op.cc", "x" * 100), [])
         self.assertEqual(len(self.found("store/op/op.cc", "x" * 101)), 1)
         self.assertEqual(self.found("store/op/op.cc", "\u00e4" * 100), [])

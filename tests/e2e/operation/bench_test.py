@@ -624,7 +624,7 @@ class Orchestrator(unittest.TestCase):
 
             self.assertEqual(results.unfit_tree(folder), "", "an unpacked archive")
             git("init", "-q", "-b", "main")
-            pages = ("bench/RESULTS.md", "docs/performance.md", "store/rows/FRIENDSHIPS.md")
+            pages = ("bench/RESULTS.md", "docs/performance.md", "docs/tables.md")
             for name in ("code", *pages):
                 path = pathlib.Path(folder, name)
                 path.parent.mkdir(parents=True, exist_ok=True)

@@ -163,6 +163,8 @@ class Docs(unittest.TestCase):
 
     def test_layer_diagram_matches_the_include_rules(self) -> None:
         lines = layers()
+        assembly = lines.pop("redis_compat/process")  # It may include everything.
+        self.assertLess(assembly, min(lines.values()))
         self.assertEqual(lines.keys(), {folder for folder in rules.MAY_INCLUDE
                                         if folder.startswith(("store/", "redis_compat/"))})
         for folder, line in lines.items():
