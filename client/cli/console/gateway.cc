@@ -140,8 +140,12 @@ void Gateway::Handle(const HttpRequest& request, const RespondHttp& respond) {
   if (request.path == "/api/login") return LogIn(request, respond);
   const std::string ticket(request.Field("authorization"));
   if (request.path == "/api/any" || request.path == "/api/each")
-    return PassOn(request, ticket, respond);
-  if (request.path == "/api/summary") return Summarize(request, ticket, respond);
+    return PassOn(request, ticket, Deferred(request, ticket, respond));
+  if (request.path == "/api/summary")
+    return Summarize(request, ticket, Deferred(request, ticket, respond));
+  if (request.path == "/api/late")
+    return respond(late_.Fetch(ticket + request.body)
+                       .value_or(Response(503, "The server is unreachable: its reply is lost.")));
   if (request.path != "/api/logout") return respond(Page(request));
   logins_.Remove(ticket);
   respond(Response(200, ""));
@@ -190,6 +194,14 @@ void Gateway::Admit(const Account& account, const RespondHttp& respond) {
     if (discovers) upkeep_->Start(kUpkeepMs);
     respond(Response(200, ticket));
   });
+}
+
+/// If the client prefers that, a slow request gets status 202, and an id for /api/late.
+RespondHttp Gateway::Deferred(const HttpRequest& request, const std::string& ticket,
+                              const RespondHttp& respond) {
+  if (request.Field("prefer") != "respond-async") return respond;
+  const std::string id = RandomSecret(env_.random);
+  return late_.Defer(ticket + id, Response(202, id), respond);
 }
 
 void Gateway::PassOn(const HttpRequest& request, const std::string& ticket,
@@ -243,6 +255,7 @@ void Gateway::Audit(std::string_view account, std::string_view address, const Co
 void Gateway::KeepUp() {
   logins_.Expire(Now());
   summaries_.Expire();
+  late_.Expire();
   const Logins::Login* const login = logins_.Discoverer();
   const Account* const account = login != nullptr ? &login->account : own_ ? &*own_ : nullptr;
   if (account == nullptr) return upkeep_->Start(kUpkeepMs);

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "client/cli/console/late_responses.h"
 #include "client/cli/console/logins.h"
 #include "client/cli/console/nodes.h"
 #include "client/cli/console/requests.h"
@@ -33,6 +34,8 @@ class Gateway {
   void LogIn(const HttpRequest& request, const RespondHttp& respond);
   void AdmitIfProtected(NodeLinks& node, const Account& account, const RespondHttp& respond);
   void Admit(const Account& account, const RespondHttp& respond);
+  RespondHttp Deferred(const HttpRequest& request, const std::string& ticket,
+                       const RespondHttp& respond);
   void PassOn(const HttpRequest& request, const std::string& ticket, const RespondHttp& respond);
   void Summarize(const HttpRequest& request, const std::string& ticket, const RespondHttp& respond);
   void Audit(std::string_view account, std::string_view address, const Commands& commands,
@@ -45,6 +48,7 @@ class Gateway {
   Logins logins_;
   LoginThrottle brake_;
   Summaries summaries_{env_.clock, env_.nodes};
+  LateResponses late_{env_.scheduler};
   std::unique_ptr<Timer> upkeep_;
 };
 

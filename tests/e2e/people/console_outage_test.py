@@ -64,6 +64,22 @@ class Outage(PagesCase):
     def test_pages_say_that_all_nodes_are_unreachable_and_recover(self):
         self.check_pages_fail_and_recover(self.cluster(3, 0))
 
+    def test_requests_that_wait_for_a_dead_shard_do_not_stall_the_others(self):
+        nodes = self.cluster(3, 0)
+        self.log_in("support")
+        nodes[2].kill()
+        # A browser has six connections to a host. Each request waits 5 seconds for the dead shard.
+        finished = self.page.execute_async_script("""const done = arguments[0], finished = [];
+            import('./store.js').then(async ({ attempt }) => {
+              const slow = Array.from({ length: 8 }, () => attempt('SESSION.NAMESPACES')
+                .then(reply => finished.push(reply.message.split(' ')[0])));
+              await fetch('style.css?again');
+              finished.push('file');
+              await Promise.all(slow);
+              done(finished);
+            });""")
+        self.assertEqual(finished, ["file", *["PARTIAL"] * 8])
+
     def test_a_reload_during_an_outage_grants_no_right(self):
         [node] = self.cluster(1, 0)
         page = self.page

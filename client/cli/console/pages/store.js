@@ -1,9 +1,12 @@
 // Sends commands to the server through the console's gateway. README.md describes the requests.
 
+import { pause } from './view.js';
+
 /** @typedef {Record<string, any>} Fields */
 
 const NEEDED_VERSION = 'This needs Cloakroom 0.7.0 or later on all nodes.';
 const BATCH_COMMANDS = 100;
+const POLL_MS = 200;
 export const CURSOR_END = 2 ** 53;  // the 14 highest bits of a cursor are its slot
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -36,11 +39,16 @@ function unreachable() {
   throw new Error('The console is unreachable.');
 }
 
-/** @param {string} path @param {string} body @param {string} authorization */
+/**
+ * Polls for a slow response, so that it holds none of the browser's few connections.
+ * @param {string} path @param {string} body @param {string} authorization
+ * @returns {Promise<string>}
+ */
 async function post(path, body = '', authorization = sessionStorage.ticket) {
-  const response = await fetch(`api/${path}`, { method: 'POST', headers: { authorization }, body })
-    .catch(unreachable);
+  const headers = { authorization, prefer: 'respond-async' };
+  const response = await fetch(`api/${path}`, { method: 'POST', headers, body }).catch(unreachable);
   const text = await response.text().catch(unreachable);
+  if (response.status === 202) return pause(POLL_MS).then(() => post('late', text));
   if (response.status === 401 && path !== 'login') leave('Your login has ended.');
   // A proxy answers with a page of its own while the console is down.
   if (response.status > 500 && !text.startsWith('The ')) unreachable();
