@@ -46,7 +46,7 @@ RULES = (
          f"store/(replication|cluster/(failover|topology)){CPP}", "seeds:sim"),
     Rule("code that runs on other threads, or hands them work",
          f"store/(uv|wal|env|shard|persistence){CPP} store/base/log\\..* store/sessions/value/.*cc "
-         r"store/cluster/node/busy_.* redis_compat/log_file\..* "
+         r"store/cluster/node/busy_.* redis_compat/process/log_file\..* "
          f"redis_compat/(server|connections){CPP}", "tsan"),
     Rule("the commands that all session stores use",
          f"(redis_compat/modules|store/operations|store)/sessions{CPP}", "stores:frameworks"),
@@ -61,8 +61,9 @@ RULES = (
          f"redis_compat/(resp|config|acl|http|migrate|script|cluster|forwarding){CPP} "
          f"client/cli/(table/file|shell|format|incident|console){CPP}", "fuzz"),
     Rule("the chart and the systemd units start, probe and stop the programs",
-         r"redis_compat/\w+\.(cc|h) "
-         f"redis_compat/(config|http|server){CPP} client/cli/(backup|cluster|commands){CPP}",
+         r"redis_compat/main\.cc "
+         f"redis_compat/(config|http|process|server){CPP} "
+         f"client/cli/(backup|cluster|commands){CPP}",
          "chart service"),
 
     Rule("cloakroom-cli and the C++ client", rf"{TOOL} client/(cli|cpp)/.*\.(cmake|in)",
