@@ -222,8 +222,9 @@ class ClusterAccountsTest(ShardsCase):
             client.call("CONFIG", "SET", "requirepass", "leaked")
             await_announced(node, "leaked", node)
         forgotten, *others = clients
-        for client in others:
+        for node, client in zip(nodes[1:], others, strict=True):
             client.call("CONFIG", "SET", "requirepass", "fresh")
+            await_announced(node, "fresh", node)
         wait_for(lambda: b"password_ignored" in forgotten.call("INFO", "warnings"))
         self.assertNotIn(b"password_ignored", others[0].call("INFO", "warnings"))
         forgotten.call("CONFIG", "SET", "requirepass", "fresh")
