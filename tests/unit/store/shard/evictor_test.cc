@@ -319,16 +319,16 @@ TEST_F(EvictorTest, MemoryThatIsBeingFreedEvictsNothing) {
   batch.SetAdd(0, shard.keys().Ref("set"), views);
   shard.Commit(batch);
   Advance(60'000);
-  for (int i = 0; i < 100; ++i) Put("k" + std::to_string(i));
-  Limit(EvictionPolicy::kAllKeysLru, 0.5, 2000);
+  for (int i = 0; i < 60; ++i) Put("k" + std::to_string(i));
+  Limit(EvictionPolicy::kAllKeysLru, 0.5, 64);  // the samples cover all keys
   EXPECT_TRUE(shard.FreeMemory());
   EXPECT_FALSE(Has("set"));
-  EXPECT_EQ(Count("k", 0, 100), 100U);
+  EXPECT_EQ(Count("k", 0, 60), 60U);
   EXPECT_GT(shard.Measure().Used(), options.limit_bytes);
   while (!shard.Sweep(1000)) {
   }
   EXPECT_LT(shard.Measure().Used(), options.limit_bytes);
-  EXPECT_EQ(Count("k", 0, 100), 100U);
+  EXPECT_EQ(Count("k", 0, 60), 60U);
 }
 
 // A command that needs memory must not lose the very key that it works on.
