@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>cloakroom</groupId>
   <artifactId>cloakroom-spring-session</artifactId>
-  <version>0.7.0</version>
+  <version>0.8.0</version>
   <description>Keeps the HttpSession of a Spring Boot application in Cloakroom.</description>
   <licenses>
     <license><name>BSD-3-Clause</name></license>

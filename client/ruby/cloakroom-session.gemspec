@@ -2,7 +2,7 @@
 
 Gem::Specification.new do |spec|
   spec.name = "cloakroom-session"
-  spec.version = "0.7.0"
+  spec.version = "0.8.0"
   spec.summary = "Sessions of Rack and Rails in Cloakroom"
   spec.description = "A session store with logouts that last, no lost changes, and a list of each user's devices."
   spec.authors = ["The Cloakroom authors"]

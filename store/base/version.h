@@ -4,7 +4,7 @@
 
 namespace cloakroom {
 
-inline constexpr std::string_view kCloakroomVersion = "0.7.0";
+inline constexpr std::string_view kCloakroomVersion = "0.8.0";
 
 /// The commit of this build, or "unknown". The build system generates the definition.
 extern const std::string_view kCloakroomCommit;
