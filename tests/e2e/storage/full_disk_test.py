@@ -173,13 +173,14 @@ class FullDiskTest(InFolder):
             adoption = "SESSION.SAVE", "blog", "id", "IFHANDLE", handle, "USER", "ana", "ADOPT", 1
             fill_disk(mount)
             fill_log(client)
+            # These also take the last bytes outside the reserve, where the adoption might fit.
+            for words in logouts:
+                client.call(*words)
             self.assert_refused(client, *adoption)
             client.call("SESSION.REVOKE", "blog", "ana", "ALL")
             self.assertIsNone(client.call(*adoption))
             self.assertIsNone(client.call("SESSION.LOAD", "blog", "id"))
             self.assertEqual(client.call("SESSION.RESUME", "shop", secret, "PEEK")[1], b"ana")
-            for words in logouts:
-                client.call(*words)
             for token in stolen, renewed:
                 self.assertIsNone(client.call("SESSION.GET", token))
             for words in (("SESSION.SET", staying, "FIELDS", 1, "LOGOUT", "x"),
