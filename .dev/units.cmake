@@ -58,7 +58,7 @@ endfunction()
 cloakroom_precompiled(cloakroom_headers)
 set(store_headers cloakroom_headers)
 set(server_headers cloakroom_headers)
-# Under the sanitizers the server's code runs for seconds, and optimizing it takes minutes.
+# Under the sanitizers, optimizing takes minutes. That pays only for the store's hot code.
 if(CLOAKROOM_SANITIZE)
   set(server_options -O0)
   set(server_headers cloakroom_unoptimized_headers)
@@ -95,6 +95,9 @@ function(cloakroom_unit part name level paths)
   set(${level}_units ${${level}_units} ${unit} PARENT_SCOPE)
   add_library(${unit} OBJECT ${files})
   target_link_libraries(${unit} PRIVATE cloakroom_dependencies)
+  if(NOT level STREQUAL hot)
+    set(part server)  # for its headers and options
+  endif()
   cloakroom_reuse_headers(${unit} ${${part}_headers})
   target_compile_options(${unit} PRIVATE ${${level}} ${${part}_options} ${profile_options})
 endfunction()
