@@ -1,6 +1,8 @@
 """Tests prepend.php and session.save_path, under php-fpm."""
 
+import os
 import subprocess
+from unittest import mock
 
 from fpm import ID, Fpm
 import servers
@@ -54,14 +56,28 @@ class Prepend(Fpm):
         self.assertEqual(self.page(DEVICES), "0")
         self.assertIn("php_admin_value", self.log())
 
-    def test_save_path_takes_the_addresses_and_accounts_of_phpredis(self):
-        key, certificate, unix = (str(self.folder / name) for name in ("key", "crt", "unix"))
+    def start_with_tls(self, *options):
+        """Returns a server, and the beginning of a save path for its TLS port."""
+        key, certificate = (str(self.folder / name) for name in ("key", "crt"))
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-keyout", key,
                         "-subj", "/CN=store", "-out", certificate], check=True, capture_output=True)
         tls = servers.free_port()
         server = self.enterContext(servers.cloakroom(
-            "--unixsocket", unix, "--tls-port", str(tls), "--tls-cert-file", certificate,
-            "--tls-key-file", key, "--tls-auth-clients", "no"))
+            "--tls-port", str(tls), "--tls-cert-file", certificate, "--tls-key-file", key,
+            "--tls-auth-clients", "no", *options))
+        return server, f"tls://127.0.0.1:{tls}?stream[cafile]={certificate}&stream[peer_name]=store"
+
+    def test_persistent_tls_connection_outlives_a_save_at_shutdown(self):
+        """These variables make PHP overwrite the memory that it frees."""
+        self.path = self.start_with_tls()[1] + "&namespace=shop&persistent=1"
+        with mock.patch.dict(os.environ, USE_ZEND_ALLOC="0", MALLOC_PERTURB_="165"):
+            self.serve(pool="pm.max_children=1")
+        counts = [self.page("session_start(); echo @++$_SESSION['n'];") for _ in range(4)]
+        self.assertEqual((counts, self.log()), (["1", "2", "3", "4"], ""))
+
+    def test_save_path_takes_the_addresses_and_accounts_of_phpredis(self):
+        unix = str(self.folder / "unix")
+        server, tls_path = self.start_with_tls("--unixsocket", unix)
         client = server.connect()
         self.addCleanup(client.close)
         client.call("ACL", "SETUSER", "web", "on", ">for#tests", "+@session", "+echo", "ns:shop")
@@ -71,8 +87,7 @@ class Prepend(Fpm):
                 f"127.0.0.1:{server.port}?auth=for-tests&timeout=20.5&retry_interval=10",
                 f"unix://{unix}?auth[]=web&auth[]=for#tests&persistent=1&persistent_id=a",
                 f"{unix}?auth[user]=web&auth[pass]=for%23tests&weight=1&database=0",
-                f"tls://127.0.0.1:{tls}?auth=for-tests&stream[cafile]={certificate}"
-                "&stream[peer_name]=store"), 1):
+                f"{tls_path}&auth=for-tests"), 1):
             self.assertEqual(self.page(f"""session_start(['save_path' => '{start}&namespace=shop']);
                 echo @++$_SESSION['n'];"""), str(count), self.log())
         self.assertEqual(self.log(), "")

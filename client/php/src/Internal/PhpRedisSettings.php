@@ -64,7 +64,10 @@ final class PhpRedisSettings
 
     /**
      * Returns the client's TLS options, which phpredis hides, from its stream. Returns null unless its host names TLS,
-     * and all streams to its port have the same options. A pooled connection has lost them with its first request.
+     * and all streams to its port have the same options and are not persistent.
+     *
+     * A persistent stream loses its options with its first request. Asking for them gives it a new context, which it
+     * would keep after PHP has freed it if the session is saved at shutdown. The next request could then crash.
      *
      * @param list<resource> $streams those that use TLS
      * @return array<string, mixed>|null
@@ -78,7 +81,8 @@ final class PhpRedisSettings
         $found = null;
         foreach ($streams as $stream) {
             if (str_ends_with((string) stream_socket_get_name($stream, true), ":$port")) {
-                $options = stream_context_get_options($stream)['ssl'] ?? [];
+                $isPersistent = get_resource_type($stream) !== 'stream';
+                $options = $isPersistent ? [] : stream_context_get_options($stream)['ssl'] ?? [];
                 if (!$options || $options !== ($found ??= $options)) {
                     return null;
                 }
