@@ -265,6 +265,7 @@ func TestInvalidOptionsPanic(t *testing.T) {
 	for _, options := range []cloakroom.Options{{}, {Namespace: "shop", Lifetime: 1800},
 		{Namespace: "shop", Cookie: http.Cookie{Name: "a b"}},
 		{Namespace: "shop", TakeOver: &cloakroom.TakeOver{Since: time.Now()}},
+		{Namespace: "shop", TakeOver: &cloakroom.TakeOver{Since: time.Now().Add(time.Hour), Decode: cloakroom.FromSCS("user")}},
 		{Namespace: "shop", TakeOver: &cloakroom.TakeOver{Decode: cloakroom.FromSCS("user")}}} {
 		func() {
 			defer func() { equal(t, recover() != nil, true) }()

@@ -55,11 +55,16 @@ func (s *Store) noteUser(session storedSession) storedSession {
 	return session
 }
 
-// mustBeValid panics if a required option is missing.
+// mustBeValid panics if a required option is missing or invalid.
 func (s *Store) mustBeValid() {
 	lacksSince := s.takeOver != nil && s.takeOver.Since.IsZero()
 	if s.client == nil || s.namespace == "" || lacksSince {
 		panic("cloakroom: a client and the option Namespace are required, and TakeOver needs Since")
+	}
+	// A revocation before Since would miss the sessions that have not migrated.
+	const clockSkew = time.Minute
+	if s.takeOver != nil && time.Until(s.takeOver.Since) > clockSkew {
+		panic("cloakroom: TakeOver.Since must not be in the future: " + s.takeOver.Since.String())
 	}
 }
 

@@ -149,6 +149,7 @@ test('DropInStore rejects invalid options', async (t) => {
   assert.throws(() => dropIn(client, { user: 'userId' }), /`user` must be a function/);
   assert.throws(() => dropIn(client, { meta: {} }), /`meta` must be a function/);
   assert.throws(() => dropIn(client, { takeover: { since: 1 } }), /spelled `takeOver`/);
+  assert.throws(() => dropIn(client, { takeOver: { since: Date.now() + 3600_000 } }), /future/);
   const misspelled = () => { throw new ReferenceError('sesion is not defined'); };
   await assert.rejects(dropIn(client, { user: misspelled }).set('id', { userId: 1 }), /sesion/);
 });

@@ -50,6 +50,10 @@ class Php(Pages):
             self.assertIn(successor, self.page(
                 f"try {{ {code} }} catch (Exception $e) {{ return $e->getMessage(); }}"))
 
+    def test_migration_cannot_begin_in_the_future(self) -> None:
+        self.assertIn("future", self.page("""try { new Cloakroom\\Takeover((time() + 3600) * 1000); }
+            catch (InvalidArgumentException $e) { return $e->getMessage(); }"""))
+
     def test_migration_ignores_a_corrupt_phpredis_session(self) -> None:
         for text in ('user|s:99:"ana";', "user|a:1:{", "user", 'a:1:{s:4:"user"', "user|}"):
             self.browser.cookie = "PHPSESSID=" + "a" * 26

@@ -5,9 +5,11 @@ import time
 from dataclasses import dataclass
 
 advanced_s = 0.0  # How many seconds a test has advanced its server's clock.
-# Avoid time.monotonic, which freezegun replaces even after import. Windows has no alternative.
+# freezegun replaces time.monotonic and time.time even after import. Windows has no alternative.
 monotonic = (functools.partial(time.clock_gettime, time.CLOCK_MONOTONIC)
              if hasattr(time, "clock_gettime") else functools.partial(time.monotonic))
+real_time = (functools.partial(time.clock_gettime, time.CLOCK_REALTIME)
+             if hasattr(time, "clock_gettime") else functools.partial(time.time))
 
 
 def now() -> float:

@@ -169,6 +169,10 @@ class FlaskTest(FlaskCase):
                               ("keep_old", '"keep" of take_over')):
             self.assertRaisesRegex(TypeError, message, self.configure, **{name: None})
 
+    def test_migration_cannot_begin_in_the_future(self):
+        since = datetime.now(timezone.utc) + timedelta(hours=1)
+        self.assertRaisesRegex(ValueError, "future", self.configure, take_over={"since": since})
+
     def test_migration_follows_the_settings_of_flask_session(self):
         plain = self.enterContext(redis.Redis("127.0.0.1", self.port))
         self.app.config.update(SESSION_TYPE="redis", SESSION_REDIS=plain,

@@ -9,6 +9,11 @@ module MigrationCases
     @redis.set("rack:session:#{@cookie = id}", value.is_a?(String) ? value : Marshal.dump(value))
   end
 
+  def test_migration_cannot_begin_in_the_future
+    @options[:take_over] = { since: Time.now + 3600 }
+    assert_includes assert_raises(ArgumentError) { data }.message, "future"
+  end
+
   def test_migration_ignores_malformed_cookies
     @options[:take_over] = true
     private_id = Rack::Session::SessionId.new(id = SecureRandom.hex(16)).private_id
