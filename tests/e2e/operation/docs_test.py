@@ -268,6 +268,17 @@ class Docs(unittest.TestCase):
         rows = [(names[0], default) for names, default in rows_of(SESSIONS.read_text("utf-8"))]
         self.assertEqual(rows, list(zip(policy[::2], policy[1::2])))
 
+    def test_no_page_lets_the_account_of_a_site_erase_the_server(self) -> None:
+        """A later category adds to the rules of the production guide, behind its -@dangerous."""
+        with servers.cloakroom() as server, contextlib.closing(server.connect()) as client:
+            for page in self.pages:
+                for line in re.findall(r"ACL SETUSER shop ([^`\n]*)", page.read_text("utf-8")):
+                    with self.subTest(page.name):
+                        client.call("ACL", "SETUSER", "shop", "reset",
+                                    *re.findall(r"(?<!\S)[-+]\S+", line))
+                        self.assertIn(b"no permissions",
+                                      client.call("ACL", "DRYRUN", "shop", "FLUSHALL"))
+
 
 if __name__ == "__main__":
     if sys.argv[1:] == ["--write-commands"]:

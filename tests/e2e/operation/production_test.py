@@ -28,6 +28,14 @@ class Production(unittest.TestCase):
         self.assertIn(re.findall(r"^handle\n(.*)", before, re.M)[0], drill)
         self.assertEqual(len(re.findall("last_backup_time_seconds [1-9]", drill)), 3, drill)
 
+    def test_doctor_only_misses_a_replica_after_the_steps_for_a_single_server(self) -> None:
+        done = follow(list(STEPS)[:list(STEPS).index("Cluster")], "\n".join((
+            "cp node/* $ROOT/etc/cloakroom/", STEPS["Cluster"][1],
+            "until cloakroom-cli $CONNECT PING; do sleep 0.1; done", "PROXY=$CONNECT",
+            *STEPS["Accounts"], *STEPS["Backups"], "cloakroom-cli $CONNECT CONFIG REWRITE",
+            "grep -q '^user shop' $ROOT/etc/cloakroom/cloakroom.conf", *STEPS["Doctor"])))
+        self.assertRegex(done.stdout, r"(?s)\ncluster: This server has no replica.*\n1 finding on")
+
     def test_doctor_detects_each_skipped_step_of_the_production_guide(self) -> None:
         cases = {step.lower(): [each for each in STEPS if each not in (step, "One address")]
                  for step in ("TLS", "Monitoring", "Accounts", "Backups")}
