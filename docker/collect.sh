@@ -20,7 +20,10 @@ for program in "$@"; do
   install -s "$program" "$root/usr/bin/"
   # "libssl.so.3 => /lib/.../libssl.so.3 (0x...)", or only the path for the loader
   ldd "$program" | grep -o '/[^ ]*' | while read -r library; do
-    cp -L --parents "$library" "$root"
+    case $library in
+      /lib*/* | /usr/lib*/*) cp -L --parents "$library" "$root" ;;
+      *) cp -L "$library" "$root/usr/lib/" ;;  # The image has no ld.so.cache to find it elsewhere.
+    esac
     describe "$(dpkg-query -S "*/${library##*/}" | sed -n '1s/:.*//p')"
   done
 done

@@ -4,6 +4,7 @@ import os
 import pathlib
 import platform
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -46,6 +47,10 @@ class Units(unittest.TestCase):
         root = folder / "cloakroom-test"
         root.mkdir()
         subprocess.run(["tar", "-xf", system_for(package), "-C", root], check=True)
+        # Unlike that of ./dev package, this build needs its compiler's runtime, which may be newer.
+        linked = subprocess.check_output(["ldd", servers.BUILD / "cloakroom-server"], text=True)
+        for runtime in re.findall(r"=> (\S+/libstdc\+\+\S+)", linked):
+            shutil.copy(runtime, next(root.glob("usr/lib/*/libstdc++.so.6")))
         package.rename(root / "cloakroom.deb")
         # Without systemd on this machine, nothing could create a unit for the container.
         unit = [] if os.path.isdir("/run/systemd/system") else ["--keep-unit"]
