@@ -9,6 +9,8 @@ const { createClient } = require('redis');
 
 const [port, redisPort] = process.argv.slice(2).map(Number);
 const client = createClient({ url: `redis://127.0.0.1:${redisPort}` });
+// Without a listener, node-redis ends the process when a node closes the connection.
+client.on('error', (error) => console.log(error.message));
 
 const app = express();
 app.use(session({
