@@ -205,7 +205,10 @@ class RememberOwnerTest < Minitest::Test
     %i[itself restart].each do |step|
       advance(11)
       copy = @laptop.copy(COOKIE)
-      without_memory { assert_equal 0, @laptop.send(step).run(&END_OTHERS) }
+      later(0) do # In each new second, Devise stores the time of the request, which needs memory.
+        assert_predicate @laptop, :in?
+        without_memory { assert_equal 0, @laptop.send(step).run(&END_OTHERS) }
+      end
       assert_equal [false, true, true, 1], [copy.in?, @laptop.in?, @laptop.restart.in?, handles.size]
     end
   end
