@@ -220,7 +220,7 @@ class ReleasedSuites(unittest.TestCase):
         for path in files_of(old):
             if is_test(path):
                 rename(old / path)
-            else:
+            elif path.suffix != ".md":  # A test may run the recipe of a page that has moved.
                 (old / path).unlink()
         for path in files_of(root / "tests" / "stores"):
             rename(root / "tests" / "stores" / path)
