@@ -45,9 +45,10 @@ RESIDENT_MAX = MACHINE + 20 * MB  # code, stacks and I/O buffers do not shrink w
 DISK = (MAXMEMORY * int(stated(r"(\d+) times `maxmemory`"))
         + MB * int(stated(r"`maxmemory` plus (\d+) MB")))
 # In the lifetimes of sessions, a second stands for a minute.
-IDLE_S, ABSOLUTE_S = 30, 12 * 3600
-UNREAD_S = 60
-LIFETIMES = (f"idle {IDLE_S} abs {ABSOLUTE_S} anon-idle 10 anon-abs 24min anon-unread {UNREAD_S} "
+IDLE_S, UNREAD_S = 30, 60
+# Each login brings its own idle timeout. A policy with a shorter one would raise an alert.
+ABSOLUTE_S = 30 * 86400  # the policy's default
+LIFETIMES = (f"idle default abs default anon-idle 10 anon-abs 24min anon-unread {UNREAD_S} "
              "tombstone 1")
 SCALED = [f"maxmemory {MAXMEMORY}", f"auto-aof-rewrite-min-size {64 * MB // SHRINK}",
           "pack-after 5"]

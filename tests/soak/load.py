@@ -101,7 +101,7 @@ class Client:
         if error_of(cart):
             return []
         name = new_user()
-        span, replies = self.send([f"SESSION.ROTATE {cart[1]} USER {name}"],
+        span, replies = self.send([f"SESSION.ROTATE {cart[1]} USER {name} IDLE {IDLE_S}"],
                                   ("NOSESSION", "REVOKED"))
         return self._sessions([name], replies, IDLE_S, span, is_safe=True)
 
