@@ -331,7 +331,10 @@ bool Evictor::EvictUnused(MemoryLimit limit, TimeMs now, Commit commit) {
       now, [this](const SessionKey& each) { return !IsProtected(each.position()); });
   if (!key) return is_searching;
   const SessionView session = sessions.Find(*key, now).view;
-  if (limit != MemoryLimit::kAllForSession && now < session.first_minute_end()) return false;
+  // A new session may be a visitor's form. But only a flood takes half of the memory in a minute.
+  if (limit != MemoryLimit::kAllForSession && now < session.first_minute_end() &&
+      sessions.UnusedBytes() <= budget_.limit() / 2)
+    return false;
   EndSession(*key, session, now, commit);
   return true;
 }

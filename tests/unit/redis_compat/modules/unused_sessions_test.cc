@@ -177,6 +177,17 @@ TEST_F(UnusedSessionsTest, AFloodGivesWayToKeysButKeepsAnEighth) {
   EXPECT_TRUE(Lives(all.back()));
 }
 
+TEST_F(UnusedSessionsTest, AFloodWithinAMinuteGivesWayToKeysButKeepsHalf) {
+  Limit(4'000'000);
+  const std::vector<std::string> all = Crawl(5000);
+  int keys = 0;
+  while (h.Run("SET", std::to_string(keys), page) != kOom) ++keys;
+  EXPECT_GT(keys, 1000);
+  EXPECT_NEAR(static_cast<double>(space().UnusedBytes()),
+              static_cast<double>(options.limit_bytes) / 2, 50'000);
+  EXPECT_TRUE(Lives(all.back()));
+}
+
 // Laravel's store relies on these records to refuse a remember cookie.
 TEST_F(UnusedSessionsTest, AFloodDropsNoRevocationRecord) {
   h.Run("SESSION.POLICY", "shop", "SET", "history", "3600");
