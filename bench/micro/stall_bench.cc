@@ -52,6 +52,7 @@ constexpr std::string_view kRound[] = {
     "session.destroy {0}x",
     "session.explain {0}x replaced",
     "session.secret web {0}",
+    "session.database web",
     "session.why {0}x",
     "session.scan web",
     "session.scan web LABEL nobody",

@@ -16,9 +16,11 @@ PAGES = {"Support": "The table has 3 users", "Sessions": "of 2 sessions", "Login
 # Records how long after this call the page was first marked as stale.
 TIME_STALENESS = """const start = performance.now();
     window.staleAfterMs = undefined;
-    new MutationObserver(() => {
+    const look = () => {
       if (document.querySelector('.stale')) window.staleAfterMs ??= performance.now() - start;
-    }).observe(document.body, { subtree: true, attributes: true });"""
+    };
+    new MutationObserver(look).observe(document.body, { subtree: true, attributes: true });
+    look(); // On a busy machine, a slow answer may just have marked the page."""
 
 
 class Outage(PagesCase):
