@@ -116,6 +116,7 @@ TEST_F(UnusedSessionsTest, AWriteFailsIfOnlySparedSessionsAreLeft) {
 
 TEST_F(UnusedSessionsTest, OnlyASessionsWriteEvictsOneInItsFirstMinute) {
   const std::string id = Crawl(500).back();
+  Fill(1000, 1000);  // So the sessions take less than half of the memory.
   Limit(-5000);
   EXPECT_EQ(h.Run("SET", "key", "v"), kOom);
   EXPECT_THAT(Transaction({{"SET", "key", "v"}}), HasSubstr("EXECABORT"));
