@@ -51,7 +51,8 @@ class Php(Pages):
                 f"try {{ {code} }} catch (Exception $e) {{ return $e->getMessage(); }}"))
 
     def test_migration_cannot_begin_in_the_future(self) -> None:
-        self.assertIn("future", self.page("""try { new Cloakroom\\Takeover((time() + 3600) * 1000); }
+        self.assertIn("future", self.page("""
+            try { new Cloakroom\\Takeover((time() + 3600) * 1000); }
             catch (InvalidArgumentException $e) { return $e->getMessage(); }"""))
 
     def test_migration_ignores_a_corrupt_phpredis_session(self) -> None:
