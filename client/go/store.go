@@ -62,8 +62,7 @@ func (s *Store) mustBeValid() {
 		panic("cloakroom: a client and the option Namespace are required, and TakeOver needs Since")
 	}
 	// A revocation before Since would miss the sessions that have not migrated.
-	const clockSkew = time.Minute
-	if s.takeOver != nil && time.Until(s.takeOver.Since) > clockSkew {
+	if s.takeOver != nil && s.takeOver.Since.After(time.Now()) {
 		panic("cloakroom: TakeOver.Since must not be in the future: " + s.takeOver.Since.String())
 	}
 }

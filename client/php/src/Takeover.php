@@ -7,8 +7,6 @@ namespace Cloakroom;
 /** Options for migrating sessions from the plain Redis keys of a previous store (the "old keys"). */
 final class Takeover
 {
-    private const CLOCK_SKEW_MS = 60_000;
-
     /**
      * @param int $since when the migration began, in Unix milliseconds; must be the same in all workers
      * @param bool $keep whether to keep the old keys for workers that still use the old store
@@ -25,7 +23,7 @@ final class Takeover
             throw new \InvalidArgumentException('The time of the switch must be in unix milliseconds');
         }
         // A revocation before that time would miss the sessions that have not migrated.
-        if ($since > time() * 1000 + self::CLOCK_SKEW_MS) {
+        if ($since > ceil(microtime(true) * 1000)) {
             throw new \InvalidArgumentException("The migration's since must not be in the future: $since");
         }
     }

@@ -21,7 +21,6 @@ from ._wire import Arg, Plan, option, paired, send
 _BAD_DATA = (ArithmeticError, AttributeError, EOFError, ImportError, LookupError, RecursionError,
              TypeError, ValueError, pickle.PickleError)
 _TOKEN_LENGTHS, _USER_BYTES_MAX = range(22, 1025), 1024
-_CLOCK_SKEW_S = 60
 
 
 class OldSessions(Protocol):
@@ -64,7 +63,7 @@ def take_over_options(take_over: Mapping[str, Any] | None) -> tuple[datetime | N
     if not isinstance(take_over.get("since"), datetime) or take_over.keys() - {"since", "keep"}:
         raise ValueError(f"take_over must have the datetime since, and may have keep: {take_over}")
     # A revocation before that time would miss the sessions that have not migrated.
-    if take_over["since"].timestamp() > _clock.real_time() + _CLOCK_SKEW_S:
+    if take_over["since"].timestamp() > _clock.real_time():
         raise ValueError(f"take_over's since must not be in the future: {take_over['since']}")
     return take_over["since"], bool(take_over.get("keep"))
 

@@ -12,8 +12,6 @@ const { retryingSender } = require('../retry');
 const STAGE_SECONDS = 30 * 86400;
 const SECONDS_MAX = 315360000;
 
-const CLOCK_SKEW_MS = 60_000;
-
 /**
  * Whether an error is permanent, so that retrying the migration is pointless.
  * @param {unknown} error
@@ -48,7 +46,7 @@ class OldKeys {
     if (!(this.since > 0)) throw new TypeError('takeOver.since must be the time of the switch');
     // A revocation before that time would miss the sessions that have not migrated. A test may have
     // set `Date` back.
-    if (this.since > Math.max(Date.now(), performance.timeOrigin) + CLOCK_SKEW_MS) {
+    if (this.since > Math.max(Date.now(), performance.timeOrigin)) {
       throw new TypeError(`takeOver.since must not be in the future: ${options.since}`);
     }
     const owner = /** @type {any} */ (options.client ?? client);

@@ -15,8 +15,7 @@ module Cloakroom
       # from too many keys.
       DATA_ERRORS = [ArgumentError, TypeError, NameError, IndexError, EncodingError, SystemStackError].freeze
       USER_BYTES_MAX = 1024
-      CLOCK_SKEW = 60
-      private_constant :ID, :MARGIN, :REFUSALS, :DATA_ERRORS, :USER_BYTES_MAX, :CLOCK_SKEW
+      private_constant :ID, :MARGIN, :REFUSALS, :DATA_ERRORS, :USER_BYTES_MAX
 
       # Raised when a migrating session's data cannot be stored.
       class Unreadable < StandardError; end
@@ -30,9 +29,7 @@ module Cloakroom
 
       def initialize(client, prefix: "rack:session", keep: false, since: nil, serializer: Marshal)
         # A revocation before that time would miss the sessions that have not migrated.
-        if since.to_r > Lifetime.real_time + CLOCK_SKEW
-          raise ArgumentError, "take_over's since must not be in the future: #{since}"
-        end
+        raise ArgumentError, "take_over's since must not be in the future: #{since}" if since.to_r > Lifetime.real_time
 
         @client = client
         @connection = client.connection
