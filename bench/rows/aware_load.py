@@ -121,8 +121,9 @@ class AwareLoad:
 
     def __init__(self, port: int, keys: int, rate: int) -> None:
         self.pipe, far = multiprocessing.Pipe()
-        self.process = multiprocessing.Process(target=keep_asking, args=(port, keys, rate, far),
-                                               daemon=True)
+        # A fresh interpreter would inherit a path on which tests/e2e hides this folder's peers.py.
+        self.process = multiprocessing.get_context("fork").Process(
+            target=keep_asking, args=(port, keys, rate, far), daemon=True)
         self.process.start()
         far.close()
         self.pipe.recv()
