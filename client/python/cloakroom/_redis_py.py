@@ -1,5 +1,5 @@
 """Collects and classifies the errors of redis-py and its fork valkey-py. Also keeps both libraries
-from resending commands, and makes NEVER_DECODE work with hiredis."""
+from resending commands, and works around their faults."""
 
 import contextlib
 import contextvars
@@ -209,11 +209,31 @@ def without_retries(name: str, client: object) -> str:
 
 
 @functools.cache
-def fix_asyncio_hiredis() -> None:
-    """Before redis-py 5.1, the asyncio parser for hiredis can ignore `disable_decoding`. Replies
-    that are read without this flag are not affected by the fix."""
-    if redis.VERSION >= (5, 1) or not redis.utils.HIREDIS_AVAILABLE:
-        return
+def fix_asyncio() -> None:
+    """Corrects the faults that the installed redis-py has in its asyncio clients."""
+    if redis.VERSION < (5, 1) and redis.utils.HIREDIS_AVAILABLE:
+        _fix_asyncio_hiredis()
+    if (7, 2) <= redis.VERSION < (8,):
+        _fix_asyncio_roles()
+
+
+def _fix_asyncio_roles() -> None:
+    """The cluster client keeps each node's first role. Once every shard has failed over, it finds
+    no primary, and raises IndexError for good."""
+    manager_class = importlib.import_module("redis.asyncio.cluster").NodesManager
+    original = manager_class.set_nodes
+
+    def set_nodes(manager: Any, old: Any, new: Any, remove_old: bool = False) -> None:
+        original(manager, old, new, remove_old)
+        for name, node in new.items():
+            old[name].server_type = node.server_type
+
+    manager_class.set_nodes = set_nodes
+
+
+def _fix_asyncio_hiredis() -> None:
+    """The parser for hiredis can ignore `disable_decoding`. Replies that are read without this
+    flag are not affected by the fix."""
     parser_class = importlib.import_module("redis.asyncio.connection").DefaultParser
     original = parser_class.read_response
 

@@ -25,7 +25,7 @@ from ._context import recording_revocation
 from ._errors import BY_CODE, reword, with_remedy
 from ._own_clients import client_for_loop
 from ._redis_py import (ERROR_REPLIES, LOST, REUSES_INTERRUPTED_CONNECTIONS, Failure, Resent,
-                        classify, fix_asyncio_hiredis, is_cluster, is_failed_reload, is_pool_full,
+                        classify, fix_asyncio, is_cluster, is_failed_reload, is_pool_full,
                         is_write, library_of, look_for_new_primary, stays_with_lost_primary,
                         suspend_retries_while_we_repeat, we_repeat, without_retries)
 
@@ -267,7 +267,7 @@ class Awaiting(Sender, Awaits):
             return await self._send(command, is_raw=True)
 
     async def _send(self, command: Sequence[Arg], is_raw: bool = False) -> Any:
-        fix_asyncio_hiredis()
+        fix_asyncio()
         suspend_retries_while_we_repeat()
         given: Any = redirect(None) if redirect else self._client
         is_plain = _direct.is_plain(given)
