@@ -117,8 +117,6 @@ class Logouts:
         if page in ("password", "reset", "end-others", "end-all") or (
                 self.has_limit and request.sets_session):
             self.excuse(others, ENDED)
-        if page == "end-others" and request.sets_session:
-            owner.newest_id = request.finished  # It has replaced both her id and her secret.
         issued = request.session.origin.finished if request.session else request.started
         if page in ("password", "end-others") and issued < owner.began_anew:
             self.excuse([owner], Excuse.OWN_DEVICE)

@@ -17,7 +17,7 @@ LOGINS = ("login", "remember", "reset")
 REMEMBERS = ("remember", "older")
 READS = ("view", "private", "form")
 FORMS = (*LOGINS, "password", "factor", "relogin")  # the pages that the store trusts to log in
-RENEWALS = (*FORMS, "renew")  # the pages that may replace the id
+RENEWALS = (*FORMS, "renew", "end-others")  # the pages that may replace the id
 ENDINGS = ("logout", "end-others", "end-all")
 REVOCATIONS = ("revoke", "revokeall", "block")
 # The words of steps that need a framework with a remember cookie and a CSRF token of its own.
