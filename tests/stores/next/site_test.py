@@ -228,15 +228,19 @@ class Actions(SiteCase):
         self.browser.sees("user=null cart=null")
 
     def test_logout_everywhere_rejects_concurrent_logins_but_not_one_in_the_same_request(self):
+        def is_forbidden():
+            return self.browser.execute_script("return performance.getEntriesByType('resource')"
+                                               ".some((each) => each.responseStatus === 403)")
+
         def is_refused(head_start):
             with self.slow("Log in here", user="eve"):
                 time.sleep(head_start)
                 self.place.call("SESSION.REVOKE", "shop", "eve", "ALL")
-            wait_for(lambda: "REVOKED" in self.app.log()
-                     or self.place.call("SESSION.LIST", "shop", "eve")[1])
-            return "REVOKED" in self.app.log()
+            wait_for(lambda: is_forbidden() or self.place.call("SESSION.LIST", "shop", "eve")[1])
+            return is_forbidden()
 
         self.assertTrue(any(map(is_refused, HEAD_STARTS)))
+        self.assertEqual(self.place.call("SESSION.LIST", "shop", "eve")[1], [])
         self.submit(self.browser, self.url, "Reset", user="eve")
         self.browser.sees("user=eve", "main")
 
