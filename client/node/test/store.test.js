@@ -90,6 +90,19 @@ test('login replaces the id with Passport 0.5, which neither renews nor saves', 
   assert.equal((await store.devices('ana')).length, 1);
 });
 
+test('session limit: a login replaces the session that another request has renewed', async (t) => {
+  const { client, send } = await site(t);
+  await send('SESSION.POLICY', 'shop', 'SET', 'max', 1, 'on-limit', 'reject');
+  const sessions = new Sessions({ client, namespace: 'shop' });
+  const first = await sessions.open();
+  await first.login('ana');
+  const slow = await sessions.open(first.id);
+  await first.renew();
+  await slow.login('ana');
+  const found = await Promise.all([first.id, slow.id].map((id) => sessions.open(id)));
+  assert.deepEqual(found.map((each) => each.user), [null, 'ana']);
+});
+
 test('session limit: a rejected login fails the response, even without a save', async (t) => {
   const { browser, send } = await site(t, { user });
   await send('SESSION.POLICY', 'shop', 'SET', 'max', 1, 'on-limit', 'reject');

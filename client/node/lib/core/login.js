@@ -149,15 +149,19 @@ async function startNewSession(session, { user, id = newId(user) }, derivedId) {
   const previous = session.stored;
   const stillLoggedIn = await session.fetchConcurrentChanges();
   const kind = classifyPrevious(session, stillLoggedIn);
-  // Another request may have renewed this user's session. It would stay as a second device, and
-  // could keep the new one out by the session limit. So it is ended first.
-  const hasEndedOwn = previous.user === user && await session.end();
-  if (hasEndedOwn) await session.sessions.explain(previous.id, Reason.NEW_LOGIN);
+  const store = () => (kind === Previous.NONE ? create(session, { user, id })
+    : replaceCookieSession(session, kind, { user, id, derivedId }));
   try {
-    if (kind === Previous.NONE) await create(session, { user, id });
-    else await replaceCookieSession(session, kind, { user, id, derivedId });
+    await store();
+  } catch (error) {
+    // If another request has renewed this user's session, that may be what fills the limit.
+    const mayMakeRoom = hasCode(error, 'SESSLIMIT') && previous.user === user;
+    const hasMadeRoom = mayMakeRoom && await endPreviousSession(session, previous);
+    if (!hasMadeRoom) throw error;
+    await store();
   } finally {
-    await endPreviousSession(session, previous, user);
+    // A refused login leaves the previous session intact.
+    if (session.id !== previous.id) await endPreviousSession(session, previous);
   }
 }
 
@@ -219,15 +223,13 @@ async function rotatePlaceholder(session, user, id) {
 }
 
 /**
- * Ends another user's session once the new one is stored. A refused login leaves it intact.
- * @param {Session} session @param {Stored} previous @param {string} user who is logging in
+ * Ends the request's previous login, even under a renewed id. Resolves to whether it was live.
+ * @param {Session} session @param {Stored} previous
  */
-async function endPreviousSession(session, previous, user) {
-  const wasOtherUsers = previous.user !== '' && previous.user !== user;
-  const isNewStored = session.id !== previous.id;
-  if (!wasOtherUsers || !isNewStored) return;
-  const wasLive = await session.sessions.destroyOwn(previous.id);
-  if (wasLive) await session.sessions.explain(previous.id, Reason.NEW_LOGIN);
+async function endPreviousSession({ sessions }, previous) {
+  const wasLive = previous.user !== '' && await sessions.destroyOwn(previous.id);
+  if (wasLive) await sessions.explain(previous.id, Reason.NEW_LOGIN);
+  return wasLive;
 }
 
 /**
