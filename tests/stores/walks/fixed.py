@@ -54,8 +54,10 @@ WALKS = [
     "laptop older; send a laptop view; send b laptop view; hold a; hold b; deliver a; deliver b",
     "laptop older; send a laptop logout; send b laptop view; send c laptop view",
     "laptop older; reject; phone login; laptop view",
+    "laptop older; laptop password",
     # Logging out the other devices spares this one, even under a new id.
     "laptop login; send a laptop end-others; hold a; laptop factor",
+    "laptop login; send a laptop factor; hold a; laptop end-others",
     # A session lasts for its whole lifetime after each use.
     "laptop login; wait 720; laptop view; wait 1260",
     # Another service resets the password, and the page then logs the user in.

@@ -124,6 +124,9 @@ module Cloakroom
       # The Time of the last password check, or nil if the session has ended.
       def authenticated_at = peek&.then { |details| Time.at(0, details["auth_at"], :millisecond) }
 
+      # Like #handle, but asks the server if this request has created the session. The reply to a PUT has no handle.
+      def find_handle = handle || peek&.fetch("handle")
+
       # Whether this request has sent a change, which also extends the session.
       def written? = @written
 

@@ -20,7 +20,7 @@ module Cloakroom
       end
 
       # The handle of this request's session, if that has a user.
-      def handle = (core.record.handle if core.user)
+      def handle = (core.record.find_handle if core.user)
 
       # Returns the handle for +id+, if +id+ refers to this request's session and that has a user.
       def handle_of(id)
