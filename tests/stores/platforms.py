@@ -2,7 +2,7 @@
 """usage: platforms.py PLATFORM COMMAND...: runs the command with other versions of the frameworks
 than this machine has. The platform is installed in build/platforms at its first use.
 
-trixie, sid       `php` and `ruby` are those of that Debian, whose files are in $CLOAKROOM_SYSTEM
+trixie, sid       `php`, `php-fpm` and `ruby` are that Debian's, which is in $CLOAKROOM_SYSTEM
 experimental      `php` is that of sid, with Symfony and Predis from Debian experimental
 django5, django6  $CLOAKROOM_PYTHON is a Python from conda-forge with Django, Flask and redis-py
 newest            `node` is conda-forge's newest, and the Node tests' libraries are npm's newest"""
@@ -22,8 +22,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("CLOAKROOM_BUILD", ROOT / "build" / "release"))
 SKIPPED = 77
 
-PHP = ["php-cli", "php-redis", "php-predis", "php-laravel-framework", "php-igbinary", "php-msgpack",
-       "php-sqlite3", "php-symfony-framework-bundle", "php-symfony-security-bundle",
+PHP = ["php-cli", "php-fpm", "php-redis", "php-predis", "php-laravel-framework", "php-igbinary",
+       "php-msgpack", "php-sqlite3", "php-symfony-framework-bundle", "php-symfony-security-bundle",
        "php-symfony-yaml"]
 PHP_PROGRAMS = ["dokuwiki", "phpunit"]
 RUBY = ["ruby", "ruby-redis", "ruby-redis-store", "ruby-connection-pool", "ruby-rack",
@@ -73,8 +73,9 @@ def install_debian(name: str, home: pathlib.Path) -> None:
     load_path = ":".join(map(str, [*old.glob("**/gems/*/lib"), *old.glob("**/vendor_ruby")]))
     mounts = [word for top in ("usr", "etc", "var/lib")
               for word in ("--ro-bind", str(home / top), f"/{top}")]
-    for program in ("php", "ruby"):
-        wrapper = home / "bin" / program
+    fpm = max(home.glob("usr/sbin/php-fpm*")).relative_to(home)
+    for command, program in {"php": "php", "ruby": "ruby", "php-fpm": f"/{fpm}"}.items():
+        wrapper = home / "bin" / command
         wrapper.write_text(
             f'#!/bin/sh\nexport PATH=/usr/bin RUBYLIB="${{RUBYLIB:+$RUBYLIB:}}{load_path}"\n'
             f'exec bwrap --die-with-parent --dev-bind / / {shlex.join(mounts)} {program} "$@"\n')

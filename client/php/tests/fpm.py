@@ -2,7 +2,10 @@
 
 import contextlib
 import glob
+import os
 import pathlib
+import shutil
+import signal
 import socket
 import struct
 import subprocess
@@ -32,12 +35,14 @@ class Fpm(unittest.TestCase):
             "display_errors=0", "log_errors=1", f"error_log={home}/log", "output_buffering=4096",
             "zend.exception_string_param_max_len=1000", *settings)))
         (home / "fpm.conf").write_text(
-            f"[global]\nerror_log={home}/fpm.log\n[www]\nlisten={home}/socket\npm=static\n"
-            f"pm.max_children=4\n{pool}\n")
-        process = self.enterContext(subprocess.Popen(
-            [max(glob.glob("/usr/sbin/php-fpm*")), "--nodaemonize", "--allow-to-run-as-root",
+            f"[global]\npid={home}/pid\nerror_log={home}/fpm.log\n[www]\nlisten={home}/socket\n"
+            f"pm=static\npm.max_children=4\n{pool}\n")
+        program = shutil.which("php-fpm") or max(glob.glob("/usr/sbin/php-fpm*"))
+        self.enterContext(subprocess.Popen(
+            [program, "--nodaemonize", "--allow-to-run-as-root",
              "-c", home / "php.ini", "-y", home / "fpm.conf"], stderr=subprocess.DEVNULL))
-        self.addCleanup(process.terminate)
+        # A platform's wrapper would kill only the master, and leave its workers.
+        self.addCleanup(lambda: os.kill(int((home / "pid").read_text()), signal.SIGTERM))
         wait_for(lambda: any("ready" in each.read_text() for each in home.glob("fpm.log")), 60)
 
     def send(self, code):
