@@ -109,7 +109,8 @@ async function cluster(t) {
   return { nodes, ports, primary: nodes.find((each) => each.port === port) };
 }
 
-describe('a page that only reads', { concurrency: true, timeout: 2 * timeout }, () => {
+// One test at a time, because another's set-up could block this process while the retries run out.
+describe('a page that only reads', { timeout: 5 * timeout }, () => {
   for (const signal of ['SIGKILL', 'SIGSTOP']) {
     test(`works with cluster-aware clients after ${signal} of the primary`, async (t) => {
       const { ports, primary } = await cluster(t);
