@@ -143,7 +143,7 @@ class App(contextlib.ExitStack):
 
     def __enter__(self) -> typing.Self:
         try:
-            wait_for(self._listens, 120)
+            wait_for(self._listens, 600)  # The last release's Go program is compiled first.
         except BaseException:
             self.close()
             raise

@@ -2,12 +2,13 @@
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
+const { setTimeout: sleep } = require('node:timers/promises');
 const { CloakroomStore } = require('cloakroom-session');
 const { Sessions } = require('cloakroom-session/core');
 const { newId, slotOf } = require('../lib/ids');
 const { record } = require('../lib/link');
 const { ALL_CLIENTS, connect } = require('./server');
-const { call, put, read, renew, site, user } = require('./site');
+const { call, codeOf, login, put, read, renew, site, user } = require('./site');
 
 for (const kind of Object.keys(ALL_CLIENTS)) {
   test(`login, device listing and logout work with ${kind}`, async (t) => {
@@ -88,6 +89,17 @@ test('login replaces the id with Passport 0.5, which neither renews nor saves', 
   assert.deepEqual(await store.devices('ana'), []);
   await ana.run((req) => call(req, 'login', 'ana'));
   assert.equal((await store.devices('ana')).length, 1);
+});
+
+test("a reauth that the browser's own endOtherDevices refuses leaves it logged in", async (t) => {
+  const { store, after } = await site(t);
+  const ana = await after(login('ana'));
+  const code = await ana.run(async (req) => {
+    await sleep(100); // A revocation in a request's first milliseconds can be missed.
+    await ana.run((other) => store.endOtherDevices(other));
+    return codeOf(store.reauth(req));
+  });
+  assert.deepEqual([code, await ana.run(read)], ['REVOKED', { passport: { user: 'ana' } }]);
 });
 
 test('session limit: a login replaces the session that another request has renewed', async (t) => {

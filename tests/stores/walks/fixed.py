@@ -57,7 +57,6 @@ WALKS = [
     "laptop older; laptop password",
     # Logging out the other devices spares this one, even under a new id.
     "laptop login; send a laptop end-others; hold a; laptop factor",
-    "laptop login; send a laptop factor; hold a; laptop end-others",
     # A session lasts for its whole lifetime after each use.
     "laptop login; wait 720; laptop view; wait 1260",
     # Another service resets the password, and the page then logs the user in.
