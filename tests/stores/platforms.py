@@ -83,11 +83,14 @@ def install_debian(name: str, home: pathlib.Path) -> None:
 
 
 def lend_libraries(home: pathlib.Path) -> None:
-    """Copies the shared libraries that the platform lacks, so its tests can start our server."""
+    """Copies the shared libraries that the platform lacks, so its tests can start our server. Of
+    two versions, ldconfig links the newer, such as the libstdc++ of a compiler outside /usr."""
     linked = subprocess.check_output(["ldd", BUILD / "cloakroom-server"], text=True)
-    for path in re.findall(r"=> (?:/usr)?/(lib/\S+)", linked):
-        if not (home / "usr" / path).exists():
-            shutil.copy(f"/usr/{path}", home / "usr" / path)
+    folder = next(home.glob("usr/lib/*-linux-gnu"))
+    for path in map(os.path.realpath, re.findall(r"=> (/\S+)", linked)):
+        if not (folder / os.path.basename(path)).exists():
+            shutil.copy(path, folder)
+    subprocess.run(["/sbin/ldconfig", "-n", folder], check=True)
 
 
 def install_conda(name: str, home: pathlib.Path) -> None:

@@ -37,11 +37,12 @@ def checkout(*paths: str, release: str = RELEASE) -> Iterator[pathlib.Path]:
 def old_and_new_workers(folder: pathlib.Path, store_port: int,
                         **options: typing.Any) -> Iterator[list[App]]:
     """Runs the application of the release, and that of this checkout. For the walks, both workers
-    run this checkout's site, and only their packages differ."""
+    run this checkout's site, and only their packages differ. A hosted site is not replaced, because
+    it is compiled together with an application that needs the new package."""
     with contextlib.ExitStack() as stack:
         path = folder.relative_to(servers.ROOT)
         root = stack.enter_context(checkout("tests/stores", description(folder)["package"]))
-        if options.get("walks"):
+        if options.get("walks") and not description(folder).get("hosted"):
             shutil.copytree(folder, root / path, dirs_exist_ok=True,
                             ignore=shutil.ignore_patterns("node_modules"))
         modules = pathlib.Path("tests/stores/express/node_modules")
