@@ -139,7 +139,7 @@ build_release() {
 serve() {
   prepare release cloakroom-server
   [ -x build/release/cloakroom-server ] ||
-    say "Compiling the server. The first time, this takes three to five minutes on two cores"
+    say "Compiling the server. The first time, this takes three to seven minutes on two cores"
   compile release cloakroom-server
   say "Starting the server"
   (build_tool </dev/null >/dev/null &)  # in a subshell, so that it is no child of the server
