@@ -102,18 +102,22 @@ test("a reauth that the browser's own endOtherDevices refuses leaves it logged i
   assert.deepEqual([code, await ana.run(read)], ['REVOKED', { passport: { user: 'ana' } }]);
 });
 
-test('session limit: a login replaces the session that another request has renewed', async (t) => {
-  const { client, send } = await site(t);
-  await send('SESSION.POLICY', 'shop', 'SET', 'max', 1, 'on-limit', 'reject');
-  const sessions = new Sessions({ client, namespace: 'shop' });
-  const first = await sessions.open();
-  await first.login('ana');
-  const slow = await sessions.open(first.id);
-  await first.renew();
-  await slow.login('ana');
-  const found = await Promise.all([first.id, slow.id].map((id) => sessions.open(id)));
-  assert.deepEqual(found.map((each) => each.user), [null, 'ana']);
-});
+for (const [max, onLimit] of [[1, 'reject'], [2, 'evict']]) {
+  test(`session limit: a login replaces only its renewed session, with ${onLimit}`, async (t) => {
+    const { client, send } = await site(t);
+    await send('SESSION.POLICY', 'shop', 'SET', 'max', max, 'on-limit', onLimit);
+    const sessions = new Sessions({ client, namespace: 'shop' });
+    if (max > 1) await send('SESSION.CREATE', 'shop', 'ana');
+    const first = await sessions.open();
+    await first.login('ana');
+    const slow = await sessions.open(first.id);
+    await first.renew();
+    await slow.login('ana');
+    const found = await Promise.all([first.id, slow.id].map((id) => sessions.open(id)));
+    assert.deepEqual(found.map((each) => each.user), [null, 'ana']);
+    assert.equal((await slow.devices()).length, max);
+  });
+}
 
 test('session limit: a rejected login fails the response, even without a save', async (t) => {
   const { browser, send } = await site(t, { user });

@@ -11,7 +11,7 @@
 const { monotonicNow } = require('../clock');
 const { newId, placeholderId } = require('../ids');
 const { invariant } = require('../invariant');
-const { hasCode, noSession } = require('../link');
+const { hasCode, noSession, unless } = require('../link');
 const { rotateForImpersonation, rotateForLogin } = require('./changes');
 const { create } = require('./create');
 const { derivedIdOf, joinDuplicate } = require('./duplicate-login');
@@ -149,12 +149,18 @@ async function startNewSession(session, { user, id = newId(user) }, derivedId) {
   const previous = session.stored;
   const stillLoggedIn = await session.fetchConcurrentChanges();
   const kind = classifyPrevious(session, stillLoggedIn);
+  // Another request may have renewed this user's session. It must go first if a session limit could
+  // evict another device in its place. An only device stays until the login is stored, because the
+  // browser's own `endOtherDevices` may refuse that.
+  const devices = previous.user === user
+    ? await session.sessions.devices(user).catch(unless('NOPERM')) : [];
+  if (!devices || devices.length > 1) await endPreviousSession(session, previous);
   const store = () => (kind === Previous.NONE ? create(session, { user, id })
     : replaceCookieSession(session, kind, { user, id, derivedId }));
   try {
     await store();
   } catch (error) {
-    // If another request has renewed this user's session, that may be what fills the limit.
+    // That only device may be what fills the limit.
     const mayMakeRoom = hasCode(error, 'SESSLIMIT') && previous.user === user;
     const hasMadeRoom = mayMakeRoom && await endPreviousSession(session, previous);
     if (!hasMadeRoom) throw error;
