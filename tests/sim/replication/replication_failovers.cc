@@ -147,7 +147,9 @@ void ReplicationSimulator::LookAtStart(Node& node) {
       node.follows ? std::optional(SimCluster::AddressOf(*node.follows)) : std::nullopt;
   const std::optional<PeerAddress> found =
       replication.is_replica() ? std::optional(replication.link()->primary()) : std::nullopt;
-  if (found != expected && unnoted) {
+  // A promotion also outlasts the return of the option that it has overridden.
+  const bool is_overridden = !found && node.configured == node.overridden;
+  if (found != expected && (unnoted || is_overridden)) {
     node.follows.reset();  // as LookAtRole will find
     if (!found) IsPrimaryAgain(node);
     return;

@@ -1,5 +1,7 @@
 // The faults in a run, and what operators do meanwhile.
 
+#include <utility>
+
 #include "store/base/check.h"
 #include "tests/sim/replication/replication_simulator.h"
 
@@ -227,11 +229,12 @@ void ReplicationSimulator::Follow(Node& node, const Node& target) {
 
 /// Writes the node's current primary into its configuration, like CONFIG REWRITE.
 void ReplicationSimulator::Configure(Node& node) {
-  node.configured = node.follows;
+  const std::optional<size_t> earlier = std::exchange(node.configured, node.follows);
   std::optional<PeerAddress> primary;
   if (node.configured) primary = SimCluster::AddressOf(*node.configured);
   const Result<void> noted = node.process->role().RecordConfigured(primary);
   node.unnoted = !noted;
+  node.overridden = noted ? std::nullopt : earlier;
 }
 
 }  // namespace cloakroom

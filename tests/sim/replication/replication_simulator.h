@@ -43,6 +43,7 @@ class ReplicationSimulator {
     std::unique_ptr<ClusterClient> client;    // runs on a machine of its own
     std::optional<size_t> follows;            // its primary, set by an operator or a failover
     std::optional<size_t> configured;         // its primary in the configuration
+    std::optional<size_t> overridden;         // an earlier one that its saved role may still name
     bool unnoted = false;                     // a power cut may have lost its new role
     TimeMs delay_ms = 0;                      // replica-apply-delay
     bool promoting = false;         // it applies held back records before it becomes a primary
