@@ -218,10 +218,10 @@ class Login(Issuer):
                 # this login then begins a new session, and ends the renewed one.
                 if self._is_bound_login:
                     raise
-        yield from self._require_cookie_session()
+        is_live = yield from self._require_cookie_session()
         if is_reauth:
             yield from self.require_login()
-        yield from self._rotate_placeholder(cookie, user, new)
+        yield from self._rotate_placeholder(cookie, user, new, is_live and self.user == user)
 
     def _log_in_with_random_id(self, user: str, new: Snapshot, is_reauth: bool) -> Plan[None]:
         if self._can_rotate_to(user):
@@ -247,19 +247,21 @@ class Login(Issuer):
         password, so it must not trade such a session for a new one that is not bound."""
         return bool(self.user and self.has_device_cookie)
 
-    def _require_cookie_session(self) -> Plan[None]:
+    def _require_cookie_session(self) -> Plan[bool]:
         """Raises NoSession if the session that this request has opened, and left as it was, is
         gone. Another request has then taken the right to issue the derived id.
 
         A request that is known to be late is exempt. A login may begin with a renewal. Of two
         duplicate logins, one loses that renewal and is late, but may still reach the login first.
+
+        Returns whether the session was found.
         """
         if self._cookie_use is not CookieUse.OPENED or self.is_known_late:
-            return
+            return False
         if self.token:
             found = yield from self.store.peek(self.token, "NODATA")
             if found:
-                return
+                return True
         raise NoSession("NOSESSION the session has ended meanwhile")
 
     # Rotating the request's own session.
@@ -394,14 +396,18 @@ class Login(Issuer):
             issued = named((yield from self._issue(token, user, command)) or ())
         yield from self._enter_new_session(token, user, new, issued, _FIRST_VERSION, previous)
 
-    def _rotate_placeholder(self, cookie: RequestCookie, user: str, new: Snapshot) -> Plan[None]:
-        """Stores a login in a new session, in a way that late requests and duplicates can see."""
+    def _rotate_placeholder(self, cookie: RequestCookie, user: str, new: Snapshot,
+                            replaces_device: bool) -> Plan[None]:
+        """Stores a login in a new session, in a way that late requests and duplicates can see. One
+        that replaces a device of the same user is exempt from the session limit."""
         invariant(self._cookie_use is not CookieUse.NONE,
                   "Only a request that has had the cookie's session rotates its placeholder")
         placeholder = yield from cookie.create_placeholder(user)
         previous = self._as_previous()
         version = _FIRST_VERSION + 1  # The rotation is the placeholder's second write.
         args = self._new_session_args(user, new, version)
+        if replaces_device:
+            args += ["MAX", 0, "EVICT"]
         token = self.next_token(user)
         rotate = functools.partial(self.store.on, "ROTATE", placeholder, "TO", token, "USER", user,
                                    *args)

@@ -58,6 +58,18 @@ class Browsers(StoreCase):
         (copy := tab.copy()).status("/set", key="flash", value="Please log in")
         return copy.got_cookie
 
+    @not_for("drop-in", "recipe", "laravel")  # The page of limits has Laravel's case.
+    def test_login_with_a_superseded_id_needs_no_room_under_the_session_limit(self) -> None:
+        for on_limit, others in itertools.product(("evict", "reject"), (0, 1)):
+            with self.subTest(on_limit=on_limit, others=others):
+                self.setUp()
+                self.server.call("SESSION.POLICY", NAMESPACE, "SET", "max", others + 1,
+                                 "on-limit", on_limit)
+                *phones, owner = [self.logged_in() for _ in range(others + 1)]
+                with (tab := owner.copy()).slow("/login", user="ana"):
+                    owner.get("/renew")
+                self.assertEqual([each.user for each in (tab, *phones)], ["ana"] * (others + 1))
+
     def test_bearer_header_needs_the_option(self) -> None:
         client = Browser(self.app)
         client.own_headers["Authorization"] = "Bearer none"
