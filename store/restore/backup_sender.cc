@@ -9,6 +9,7 @@
 #include "store/cluster/topology/recovery_settings.h"
 #include "store/op/session_place_op.h"
 #include "store/operations/sessions/namespace_binding.h"
+#include "store/operations/sessions/user.h"
 #include "store/rows/ids.h"
 #include "store/rows/user_block.h"
 #include "store/sessions/session_space.h"
@@ -17,12 +18,19 @@
 namespace cloakroom {
 namespace {
 
-/// Removes live sessions, but keeps tombstones, revocations and session history.
+/// Removes live sessions, but keeps tombstones, revocations and session history. Also revokes each
+/// namespace, because a login can live outside the server, as one that has yet to migrate does.
 void DropLiveSessions(const SnapshotPiece& piece) {
+  const SessionSpace& sessions = piece.keys.sessions();
+  const TimeMs time = piece.header.time_ms;
   WriteBatch batch;
   for (const SessionKey& key : piece.Tokens())
-    if (piece.keys.sessions().Find(key, piece.header.time_ms).entry != nullptr)
-      Add(batch, SessionPlaceOp{.key = key});
+    if (sessions.Find(key, time).entry != nullptr) Add(batch, SessionPlaceOp{.key = key});
+  piece.Apply(batch);
+  sessions.namespaces().ForEachByName([&](const Namespace& ns) {
+    RevokeNamespace(sessions, ns.name, time, batch);
+    return true;
+  });
   piece.Apply(batch);
 }
 

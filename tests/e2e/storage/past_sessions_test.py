@@ -25,6 +25,7 @@ def field(reply: list, name: bytes) -> bytes:
 class PastSessions(InFolder):
     def fill(self, client: Connection) -> None:
         """Creates sessions of each kind, and other data."""
+        self.filled_at = int(client.call("TIME")[0]) * 1000 - 1
         client.call("SESSION.POLICY", "web", "SET", "max", 7)
         client.call("SESSION.BLOCK", "web", "eve")
         client.call("SET", "session:plain", "1")
@@ -35,6 +36,10 @@ class PastSessions(InFolder):
         self.secret = field(client.call("SESSION.REMEMBER", device, 3600), b"secret")
 
     def check(self, client: Connection, has_sessions: bool) -> None:
+        # A login that has yet to migrate from another store may have been revoked too.
+        for namespace in () if has_sessions else ("web", "shop"):
+            with self.assertRaisesRegex(ReplyError, "REVOKED"):
+                client.call("SESSION.CREATE", namespace, "dan", "AUTHAT", self.filled_at)
         found = [client.call("SESSION.GET", token, "NOTOUCH") for token in self.tokens]
         try:
             found.append(client.call("SESSION.RESUME", "app", self.secret, "PEEK"))
