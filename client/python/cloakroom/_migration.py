@@ -60,7 +60,8 @@ def take_over_options(take_over: Mapping[str, Any] | None) -> tuple[datetime | N
     """Returns `since` and `keep` from the option `take_over`."""
     if take_over is None:
         return None, False
-    if not isinstance(take_over.get("since"), datetime) or take_over.keys() - {"since", "keep"}:
+    if (not isinstance(take_over, Mapping) or not isinstance(take_over.get("since"), datetime)
+            or take_over.keys() - {"since", "keep"}):
         raise ValueError(f"take_over must have the datetime since, and may have keep: {take_over}")
     # A revocation before that time would miss the sessions that have not migrated.
     if take_over["since"].timestamp() > _clock.real_time():

@@ -1,5 +1,7 @@
 """Tests the errors and warnings for a wrong set-up."""
 
+import subprocess
+import sys
 import traceback
 import unittest
 from unittest import mock
@@ -93,6 +95,18 @@ class RefusalTest(clients.StoreCase, unittest.TestCase):
             with self.tap.calling(lambda _: refusals.pop() if refusals else None):
                 self.assertRaisesRegex(Exception, f"{TOO_OLD}$", room.end_all_devices, "ana")
         self.assertEqual(room.end_all_devices("ana"), 1)
+
+
+class StartupTest(unittest.TestCase):
+    def test_wrong_take_over_stops_django_before_the_first_page(self):
+        for take_over, message in (("True", "must have the datetime since"),
+                                   ("{'since': datetime(2020, 1, 1), 'kep': True}", "kep"),
+                                   ("{'since': datetime(2999, 1, 1)}", "in the future")):
+            started = subprocess.run([sys.executable, "-c", (
+                "from datetime import datetime; from django.conf import settings;"
+                f"settings.configure(CLOAKROOM={{'TAKE_OVER': {take_over}}});"
+                "import cloakroom.django")], capture_output=True, text=True, check=False)
+            self.assertRegex(started.stderr, f"ImproperlyConfigured: .*{message}")
 
 
 class NamespaceCheckTest(unittest.TestCase):

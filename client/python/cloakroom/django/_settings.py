@@ -3,6 +3,7 @@
 import functools
 import json
 import string
+from datetime import datetime
 from importlib import import_module
 from typing import Any
 
@@ -111,12 +112,11 @@ def _check_names() -> None:
         raise ImproperlyConfigured(f"CLOAKROOM has no option {unknown[0]}: {list(_DEFAULTS)}")
 
 
-def _take_over() -> TakeOver | None:
+def _take_over_options() -> tuple[datetime | None, bool]:
     try:
-        since, keep = take_over_options(option("TAKE_OVER"))
+        return take_over_options(option("TAKE_OVER"))
     except ValueError as error:
         raise ImproperlyConfigured(f"In CLOAKROOM, {error}") from None
-    return TakeOver(OldEngines(cloakroom), since, keep) if since else None
 
 
 def _always() -> bool:
@@ -165,7 +165,8 @@ def _store(codec: Codec) -> Store:
 @functools.cache
 def configured() -> tuple[Cloakroom, Store, TakeOver | None]:
     _check_names()
-    take_over = _take_over()
+    since, keep = _take_over_options()
+    take_over = TakeOver(OldEngines(cloakroom), since, keep) if since else None
     store = _store(_codec())
     # Log the warnings here, since `manage.py check` shows them only if the app is installed.
     if apps.ready and not apps.is_installed("cloakroom.django"):
@@ -213,4 +214,5 @@ checks.register(_check_namespace)
 setting_changed.connect(_reconfigure)
 if settings.configured:  # Validate the settings at startup, when the middleware imports the engine.
     _check_names()
+    _take_over_options()
     device_settings()
