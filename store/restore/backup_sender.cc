@@ -27,6 +27,7 @@ void DropLiveSessions(const SnapshotPiece& piece) {
   for (const SessionKey& key : piece.Tokens())
     if (sessions.Find(key, time).entry != nullptr) Add(batch, SessionPlaceOp{.key = key});
   piece.Apply(batch);
+  if (time == 0) return;  // the snapshot of a server that has never written
   sessions.namespaces().ForEachByName([&](const Namespace& ns) {
     RevokeNamespace(sessions, ns.name, time, batch);
     return true;
