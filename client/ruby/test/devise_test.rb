@@ -93,11 +93,24 @@ class DeviseTest < Minitest::Test
   def test_legacy_remember_cookie_ends_with_any_device_that_may_hold_it
     @client.call("SESSION.POLICY", "site", "SET", "history", 60)
     early, late = Array.new(2) { remembered_elsewhere }
-    @client.end_device(@user.id, handles.first)
     assert_predicate early, :in?
     end_an_unlinked_device
     assert_equal [false, true], [late.in?, early.restart.in?]
     assert_equal ["revoked"], @client.ended_devices(@user.id).map(&:reason).uniq
+  end
+
+  def test_copy_of_an_older_cookie_ends_with_the_device_that_has_linked_it
+    before = handles
+    copy = (owner = remembered_elsewhere).copy("remember_user_token")
+    assert_predicate owner, :in?
+    @client.end_device(@user.id, (handles - before).first)
+    assert_equal [false, false, true], [owner.in?, copy.in?, @laptop.restart.in?]
+  end
+
+  def test_history_tells_the_check_of_an_older_cookie_from_a_logout
+    assert_predicate remembered_elsewhere, :in?
+    details = @client.call("SESSION.ENDED", "site", @user.id).map { |each| each.each_slice(2).to_h["detail"] }
+    assert_equal ["no logout: only a check of a remember cookie"], details
   end
 
   def test_remember_cookie_moves_to_the_session_of_a_password_login

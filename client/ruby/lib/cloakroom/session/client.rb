@@ -207,11 +207,10 @@ module Cloakroom
         token ? ["EXCEPT", stored_token(token)] : []
       end
 
-      # If the device's session has no linked remember cookie, its browser may have an unlinked one. So this method
-      # revokes all of the user's unlinked cookies, by recording a revocation time on the server.
+      # The device's browser may have an unlinked remember cookie, or somebody a copy from before it was linked. So this
+      # method revokes all of the user's unlinked cookies, by recording a revocation time on the server.
       def revoke_unlinked_cookies(user, handle)
-        meta = meta_by_handle(user)[handle]
-        return unless meta && meta[LinkMeta::KEY].to_s.empty?
+        return unless meta_by_handle(user).key?(handle)
 
         connection.once("SESSION.REVOKE", namespace, Client.unlinked_cookies_name(user), "ALL")
       end

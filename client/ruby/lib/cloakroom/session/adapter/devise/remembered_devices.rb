@@ -129,7 +129,9 @@ module Cloakroom
 
       def try_login(user, cookie)
         options = ["AUTHAT", AuthAge.milliseconds(cookie.issued), "IDLE", 1, "META", 1, Client::PROBE, 1]
-        Record.create_internal(@client, user, *options).destroy
+        trial = Record.create_internal(@client, user, *options)
+        trial.destroy
+        @client.explain(trial.token, "no logout: only a check of a remember cookie")
       end
     end
   end
