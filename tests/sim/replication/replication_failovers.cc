@@ -149,6 +149,7 @@ void ReplicationSimulator::LookAtStart(Node& node) {
       replication.is_replica() ? std::optional(replication.link()->primary()) : std::nullopt;
   // A promotion also outlasts the return of the option that it has overridden.
   const bool is_overridden = !found && node.configured == node.overridden;
+  if (found) node.overridden.reset();
   if (found != expected && (unnoted || is_overridden)) {
     node.follows.reset();  // as LookAtRole will find
     if (!found) IsPrimaryAgain(node);

@@ -186,6 +186,7 @@ void ReplicationSimulator::End(Node& node, bool power) {
         power ? "loses its power" : "is killed", Where(node.at), node.os, node.disk_at);
   if (node.syncing) ++result_.counts.ended_in_sync;
   node.ended.push_back(node.at);
+  if (!node.follows && node.configured) node.overridden = node.configured;
   ++(power ? result_.counts.power_cuts : result_.counts.kills);
   node.machine.vanishes = power || Chance(20);
   node.clock_watch.NoteEnd(node.process->shard, node.machine.clock);
