@@ -148,7 +148,7 @@ void ReplicationSimulator::LookAtStart(Node& node) {
   const std::optional<PeerAddress> found =
       replication.is_replica() ? std::optional(replication.link()->primary()) : std::nullopt;
   // A promotion also outlasts the return of the option that it has overridden.
-  const bool is_overridden = !found && node.configured == node.overridden;
+  const bool is_overridden = !found && node.overridden && node.configured == node.overridden;
   if (found) node.overridden.reset();
   if (found != expected && (unnoted || is_overridden)) {
     node.follows.reset();  // as LookAtRole will find
