@@ -127,8 +127,11 @@ class LostPrimaryTest(ReplicaCase):
                     client.call(command, "return redis.call('SESSION.GET', KEYS[1])", 1, token)
         relay.passes.set()
         for client in (replica, last):
-            wait_for(lambda: not self.lost(client))
-            self.assertIsNone(client.call("SESSION.GET", token))
+            # A delayed heartbeat may end the refusal only briefly, so judge the first answer.
+            replies = []
+            wait_for(lambda: replies.append(client.raw("SESSION.GET", token))
+                     or not replies[-1].startswith(b"-MASTERDOWN"))
+            self.assertEqual(replies[-1], b"$-1\r\n")
 
     def test_a_pause_gains_a_replica_no_time(self):
         server, primary = self.start()
