@@ -15,7 +15,7 @@ import secrets
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from . import _login_marker
+from . import _clock, _login_marker
 from ._activity import PASSIVE
 from ._bearer import NO_ID, FindHeader
 from ._codec import Data, Fields
@@ -41,6 +41,7 @@ class Issuer(Record, DeviceState):
     # cookie is None again after a login. RequestCookie explains `form`.
     request_cookie: str | None = None
     form: tuple[str, ...] = ()
+    form_token: str = ""  # A random value that only this browser has sent with the form, if any.
     find_header: FindHeader | None = None  # The framework sets it if it has the request's headers.
     is_known_late = False  # The last result of `cookie_was_replaced`.
     is_skipped = False  # Whether the option `skip` excludes this request.
@@ -56,7 +57,7 @@ class Issuer(Record, DeviceState):
 
     def __getstate__(self) -> dict[str, Any]:
         """Copies and pickles of a session contain neither the request's headers nor secrets."""
-        return vars(self) | {"find_header": None, "_servers_secrets": {}}
+        return vars(self) | {"find_header": None, "form_token": "", "_servers_secrets": {}}
 
     def require_store(self) -> None:
         if self.is_skipped:
@@ -185,6 +186,18 @@ class Issuer(Record, DeviceState):
             if derived_id:
                 return derived_id
         return self.random_token(user)
+
+    def _ids_of_form(self, user: str) -> list[str]:
+        """Returns the ids that a login without a session derives from `form_token`, for the last
+        period and the current one. The period keeps an id that has ended from being reissued."""
+        secret = self.store.secret()
+        has_id = self.token or user in self._reserved_tokens
+        if has_id or not (self.form and self.form_token and secret):
+            return []
+        period = int(_clock.now() // RECENT_S)
+        parts = self.store.namespace, "form", self.form_token, user, *self.form
+        return [self.store.tokens.derived(user, secret, str(each), *parts)
+                for each in (period - 1, period)]
 
     def random_token(self, user: str) -> str:
         """Returns the same token until one is issued, because the application may have read it."""

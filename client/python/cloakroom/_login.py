@@ -35,6 +35,8 @@ from ._wire import Arg, Command, Plan, listed, paired, send
 _ADVICE = ("The user was logged out everywhere after this request began. If the request checks or "
            "resets the password only after that, call begin_login() before the check")
 _FIRST_VERSION = 1  # The version of a session that has just been created.
+# The errors for a derived id whose session has been replaced, ended, or bound to a device.
+_DUPLICATE_GONE = NoSession, VersionConflict, WrongDevice
 
 
 class _Duplicate(NamedTuple):
@@ -50,6 +52,13 @@ def _ends_in_time(issued: Data, new: Snapshot) -> bool:
     wanted_end = time.time() + time_left(new.lifetime)
     deadline: float = issued.get("deadline", 0) / 1000
     return wanted_end - 1 <= deadline <= wanted_end + SLACK_S
+
+
+def _requiring_new(put: Plan[Any]) -> Plan[Any]:
+    reply = yield from put
+    if not reply:
+        raise Exists("EXISTS a duplicate login has finished first")
+    return reply
 
 
 class Login(Issuer):
@@ -99,6 +108,7 @@ class Login(Issuer):
                 raise
             yield from self._log_in(user, new, is_reauth)
         self._left_session = None
+        self.form_token = ""
         self._has_ended_earlier_tokens = True
         self.ignore_request_cookie()
         presented = presented_tokens(self.store.namespace)
@@ -191,13 +201,12 @@ class Login(Issuer):
                 # Another request has replaced or ended the cookie id first, or the namespace has
                 # no space for a placeholder. This request may no longer issue the derived id.
                 self._cookie_use = CookieUse.NONE
-        if cookie:
-            duplicate = yield from self._find_duplicate(cookie, user)
-            if duplicate:
-                # Both errors mean that the duplicate's session has just been replaced or ended.
-                with contextlib.suppress(NoSession, VersionConflict):
-                    yield from self._join_duplicate(duplicate, user, new)
-                    return
+        token = (yield from cookie.id_issued_by_duplicate(user)) if cookie else None
+        with contextlib.suppress(*_DUPLICATE_GONE):
+            if token and (yield from self._join_if_current(token, user, new)):
+                return
+            if not token and not is_reauth and (yield from self._log_in_by_form(user, new)):
+                return
         yield from self._log_in_with_random_id(user, new, is_reauth)
 
     def _log_in_replacing_cookie(self, cookie: RequestCookie, user: str, new: Snapshot,
@@ -222,6 +231,21 @@ class Login(Issuer):
         if is_reauth:
             yield from self.require_login()
         yield from self._rotate_placeholder(cookie, user, new, is_live and self.user == user)
+
+    def _log_in_by_form(self, user: str, new: Snapshot) -> Plan[bool]:
+        """Logs in a browser that has no session, under an id that derives from its form's token.
+        Returns False if there is no such id, or if it can be neither issued nor joined."""
+        ids = self._ids_of_form(user)
+        if not ids:
+            return False
+        for token in ids:
+            if (yield from self._join_if_current(token, user, new)):
+                return True
+        try:
+            yield from self._start_new_session(user, new, derived_id=ids[-1])
+        except Exists:
+            return (yield from self._join_if_current(ids[-1], user, new))
+        return True
 
     def _log_in_with_random_id(self, user: str, new: Snapshot, is_reauth: bool) -> Plan[None]:
         if self._can_rotate_to(user):
@@ -309,18 +333,13 @@ class Login(Issuer):
 
     # Joining a duplicate login.
 
-    def _find_duplicate(self, cookie: RequestCookie, user: str) -> Plan[_Duplicate | None]:
-        """Returns the session of a duplicate login, if the derived id is still its current id."""
-        token = yield from cookie.id_issued_by_duplicate(user)
-        if not token:
-            return None
-        try:
-            found = yield from self._peek_if_current(token, user, *self.read_options)
-        except (Replaced, WrongDevice):
-            return None
-        if not found:
-            return None
-        return _Duplicate(token, text(found["handle"]), found["auth_at"])
+    def _join_if_current(self, token: str, user: str, new: Snapshot) -> Plan[bool]:
+        """Joins the session of a duplicate login, if the derived id `token` is its current id."""
+        found = yield from self._peek_if_current(token, user, *self.read_options)
+        if found:
+            duplicate = _Duplicate(token, text(found["handle"]), found["auth_at"])
+            yield from self._join_duplicate(duplicate, user, new)
+        return bool(found)
 
     def _join_duplicate(self, duplicate: _Duplicate, user: str, new: Snapshot) -> Plan[None]:
         """Merges this request's changes into the duplicate's session, and takes the same token. So
@@ -353,10 +372,9 @@ class Login(Issuer):
     def _has_missed_login(self) -> Plan[bool]:
         """Whether the duplicate has rotated a user's session before this request could read it.
         A visitor's login would have left a marker, and a new session a placeholder."""
-        if self._has_read_cookie_session or self.bearer is not None:
-            return False
         cookie = self._followed_cookie()
-        assert cookie is not None
+        if not cookie or self._has_read_cookie_session or self.bearer is not None:
+            return False
         try:
             yield from self.store.peek(cookie.ids[0], "NODATA")
         except Replaced:
@@ -380,8 +398,9 @@ class Login(Issuer):
 
     # Starting a new session. If its command fails, the current session stays.
 
-    def _start_new_session(self, user: str, new: Snapshot) -> Plan[None]:
-        """Stores a new session, which is anonymous if `user` is empty."""
+    def _start_new_session(self, user: str, new: Snapshot, derived_id: str = "") -> Plan[None]:
+        """Stores a new session, which is anonymous if `user` is empty. Raises Exists if a duplicate
+        login may have issued `derived_id` first."""
         previous = self._as_previous()
         args = self._new_session_args(user, new, _FIRST_VERSION)
         if not user and user not in self._reserved_tokens:
@@ -389,10 +408,12 @@ class Login(Issuer):
             issued = yield from self._issue(None, user, self.store.create_anonymous(*args))
             token = text(issued["token"])
         else:
-            token = self.next_token(user)
+            token = derived_id or self.next_token(user)
             put = functools.partial(send, "SESSION.PUT", self.store.namespace, token, user, "NX",
                                     *args)
             command = self._unless_revoked(user, put) if user else put()
+            if derived_id:
+                command = _requiring_new(command)
             issued = named((yield from self._issue(token, user, command)) or ())
         yield from self._enter_new_session(token, user, new, issued, _FIRST_VERSION, previous)
 

@@ -1,6 +1,7 @@
 """Tests replaced ids and forms that are sent twice, in the cases that tests/stores cannot reach."""
 
 import unittest
+from unittest import mock
 
 import asgi_test
 import flask
@@ -10,11 +11,13 @@ from clients import Shards, StoreCase, begun_earlier, in_another_request
 from django.conf import settings
 from django.contrib import auth
 from django.http import HttpResponse
+from django.middleware.csrf import get_token
 from django.test import Client, override_settings
 from django_site import ANA, BOB, DjangoCase
 from flask_site import FlaskCase, User, who
 
-from cloakroom import NoSession, Revoked, Sessions
+from cloakroom import NoSession, Revoked, Sessions, _clock
+from cloakroom._login import Login
 from cloakroom.django import cloakroom
 
 
@@ -239,6 +242,77 @@ def automatic_login(get_response):
         auth.login(request, ANA)
         return get_response(request)
     return middleware
+
+
+class DjangoFormTest(DjangoCase):
+    """Django's own form has a CSRF cookie, but no session."""
+
+    def setUp(self):
+        super().setUp()
+        self.enterContext(override_settings(MIDDLEWARE=[
+            *settings.MIDDLEWARE, "django.middleware.csrf.CsrfViewMiddleware"]))
+        self.form = self.show_form()
+
+    def show_form(self):
+        page = Client().get("/", view=lambda request: HttpResponse(get_token(request)))
+        return page.cookies["csrftoken"].value, page.content.decode()
+
+    def submit(self, form=None, before=lambda: None, key=None):
+        def log_in(request):
+            before()
+            auth.login(request, ANA)
+            return HttpResponse()
+
+        tab = Client(enforce_csrf_checks=True)
+        tab.cookies["csrftoken"], field = form or self.form
+        if key:
+            tab.cookies["sessionid"] = key
+        response = in_another_request(
+            lambda: tab.post("/", {"csrfmiddlewaretoken": field}, view=log_in))
+        return getattr(response.cookies.get("sessionid"), "value", response.status_code)
+
+    def devices(self):
+        return len(cloakroom().devices(ANA.pk))
+
+    def test_double_click_makes_one_device(self):
+        for key in (None, "x" * 32):  # The second browser has the cookie of an ended session.
+            cloakroom().end_all_devices(ANA.pk)
+            form = self.show_form()
+            first = self.submit(form, key=key)
+            with mock.patch.object(_clock, "advanced_s", 9):
+                self.assertEqual((self.submit(form, key=key), self.devices()), (first, 1))
+
+    def test_duplicate_can_finish_just_before_the_session_is_stored(self):
+        def overtaken(*args, **options):
+            with mock.patch.object(Login, "_start_new_session", start):
+                keys.append(self.submit())
+            return start(*args, **options)
+
+        start = Login._start_new_session
+        keys = []
+        with (mock.patch.object(Login, "_start_new_session", overtaken),
+              mock.patch.object(_clock, "now", return_value=_clock.now())):
+            self.assertEqual(([self.submit()], self.devices()), (keys, 1))
+
+    def test_other_browsers_and_scripts_get_devices_of_their_own(self):
+        constant = "a" * 32, "a" * 32
+        keys = {self.submit(form) for form in (self.form, self.show_form(), constant, constant)}
+        self.assertEqual((len(keys), self.devices()), (4, 4))
+
+    def test_id_is_never_issued_again(self):
+        first = self.submit()
+        cloakroom().end_all_devices(ANA.pk)
+        second = self.submit()
+        with mock.patch.object(_clock, "advanced_s", 20):
+            self.assertEqual((len({first, second, self.submit()}), self.devices()), (3, 2))
+
+    def test_duplicate_that_began_before_a_revocation_is_refused(self):
+        def reset_and_log_in():
+            in_another_request(cloakroom().end_all_devices, ANA.pk)
+            self.submit()
+
+        with self.assertLogs("cloakroom"), self.assertLogs("django.request"):
+            self.assertEqual((self.submit(before=reset_and_log_in), self.devices()), (403, 1))
 
 
 class DjangoTest(DjangoCase):

@@ -15,6 +15,7 @@ from django_site import SessionStore
 
 from cloakroom import AsyncCloakroom, AsyncSessions, Cloakroom
 from cloakroom.core import Cookie
+from cloakroom.django import cloakroom
 
 TOKEN = "secret" * 6
 TOO_OLD = "This needs Cloakroom 0.7.0 or later on all nodes"
@@ -123,6 +124,14 @@ class NamespaceCheckTest(unittest.TestCase):
             with override_settings(CLOAKROOM=options, CACHES={"default": cache | cache_options}):
                 self.assertEqual([each.id for each in checks.run_checks()],
                                  ["cloakroom.W001"] * warns, (options, cache_options))
+
+    @override_settings(SESSION_ENGINE="django.contrib.sessions.backends.cache",
+                       CLOAKROOM={"CLIENT": URL})
+    def test_device_calls_warn_if_the_site_has_another_engine(self):
+        self.assertEqual([each.id for each in checks.run_checks()], ["cloakroom.W002"])
+        with self.assertLogs("cloakroom") as logs:
+            cloakroom()
+        self.assertIn("SESSION_ENGINE is django.contrib.sessions.backends.cache", logs.output[0])
 
     @override_settings(CLOAKROOM={"CLIENT": f"{URL}/1"})
     def test_namespace_warning_is_logged_without_the_installed_app(self):

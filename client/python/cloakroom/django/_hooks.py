@@ -36,6 +36,14 @@ class SessionMiddleware(middleware.SessionMiddleware):  # type: ignore[misc]
         return answer
 
 
+def _form_token(request: Any) -> str:
+    """Django's login form starts no session, but each page that shows it masks the CSRF secret with
+    a new random value. A script may send a constant as both the field and the cookie."""
+    field = vars(request).get("_post", {}).get("csrfmiddlewaretoken")
+    secret = getattr(request, "COOKIES", {}).get(settings.CSRF_COOKIE_NAME)
+    return f"{secret} {field}" if field and secret and field != secret else ""
+
+
 def _store_login(request: Any = None, user: Any = None, **_: Any) -> None:
     """Saves the login within `auth.login`, where the view can still catch a refusal. Token logins
     send the signal too, but leave the session unmodified."""
@@ -43,6 +51,7 @@ def _store_login(request: Any = None, user: Any = None, **_: Any) -> None:
     if not isinstance(session, SessionStore) or not session.modified:
         return
     session._record_meta(request)
+    session._core.form_token = _form_token(request)
     if not getattr(request, "resolver_match", None):  # A middleware's login is an automatic one.
         session._core.mark_login_automatic()
     try:

@@ -81,9 +81,18 @@ def _secret_key() -> str | bytes | None:
     return key
 
 
-def _check_namespace(**_: Any) -> list[Any]:
+def _check_settings(**_: Any) -> list[Any]:
+    if is_engine():
+        return _check_namespace()
+    return [checks.Warning(
+        f"SESSION_ENGINE is {settings.SESSION_ENGINE}, so Cloakroom's device calls neither list "
+        "nor end this site's logins.", id="cloakroom.W002",
+        hint='Set SESSION_ENGINE = "cloakroom.django".')]
+
+
+def _check_namespace() -> list[Any]:
     """Finds settings that separate sites in Redis, but do not separate Cloakroom sessions."""
-    if "NAMESPACE" in getattr(settings, "CLOAKROOM", {}) or not is_engine():
+    if "NAMESPACE" in getattr(settings, "CLOAKROOM", {}):
         return []
     pool = getattr(_redis_client(), "connection_pool", None)
     if database := int(getattr(pool, "connection_kwargs", {}).get("db") or 0):
@@ -170,7 +179,7 @@ def configured() -> tuple[Cloakroom, Store, TakeOver | None]:
     store = _store(_codec())
     # Log the warnings here, since `manage.py check` shows them only if the app is installed.
     if apps.ready and not apps.is_installed("cloakroom.django"):
-        for warning in _check_namespace():
+        for warning in _check_settings():
             if not warning.is_silenced():
                 log().warning("%s %s", warning.msg, warning.hint)
     client = Cloakroom(_redis_client(), option("NAMESPACE"))
@@ -210,7 +219,7 @@ def _reconfigure(setting: str, **_: Any) -> None:
     has_request_options.cache_clear()
 
 
-checks.register(_check_namespace)
+checks.register(_check_settings)
 setting_changed.connect(_reconfigure)
 if settings.configured:  # Validate the settings at startup, when the middleware imports the engine.
     _check_names()
