@@ -107,10 +107,17 @@ class DeviseTest < Minitest::Test
     assert_equal [false, false, true], [owner.in?, copy.in?, @laptop.restart.in?]
   end
 
-  def test_history_tells_the_check_of_an_older_cookie_from_a_logout
+  def test_login_by_an_older_cookie_leaves_no_logout_in_the_history
     assert_predicate remembered_elsewhere, :in?
-    details = @client.call("SESSION.ENDED", "site", @user.id).map { |each| each.each_slice(2).to_h["detail"] }
-    assert_equal ["no logout: only a check of a remember cookie"], details
+    assert_empty @client.call("SESSION.ENDED", "site", @user.id)
+  end
+
+  def test_older_cookie_is_deleted_after_a_revocation_or_a_block
+    [-> { @client.end_all_devices(@user.id) }, -> { @client.call("SESSION.BLOCK", "site", @user.id) }].each do |ending|
+      older = remembered_elsewhere
+      ending.call
+      assert_equal [false, ""], [older.in?, older.cookies["remember_user_token"]]
+    end
   end
 
   def test_remember_cookie_moves_to_the_session_of_a_password_login

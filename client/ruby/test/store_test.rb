@@ -125,6 +125,11 @@ class RailsTest < Minitest::Test
     end
   end
 
+  def test_misspelled_option_stops_the_start
+    @options = @options.merge(takeover: { since: Time.now })
+    assert_match(/:takeover: write :take_over/, assert_raises(ArgumentError) { middleware(nil) }.message)
+  end
+
   def middleware(app) = ActionDispatch::Session::CloakroomStore.new(app, @options)
 
   def store(app) = ActionDispatch::Cookies.new(middleware(app))

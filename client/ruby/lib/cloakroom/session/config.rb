@@ -14,6 +14,7 @@ module Cloakroom
       attr_reader :client, :users, :codec, :grace, :lifetime, :watcher, :secret, :label, :passive
 
       def initialize(options)
+        check_spelling(options)
         @client = connect(options)
         @users = client.users
         @codec = client.codec
@@ -72,6 +73,14 @@ module Cloakroom
       end
 
       private
+
+      # Rack takes any other option for an attribute of the cookie, so a misspelled one would have no effect.
+      def check_spelling(options)
+        (options.keys - OPTIONS).each do |name|
+          meant = OPTIONS.find { |option| option.to_s.delete("_").casecmp?(name.to_s.delete("_")) }
+          raise ArgumentError, "there is no option #{name.inspect}: write #{meant.inspect}" if meant
+        end
+      end
 
       def connect(options)
         Client.new(options[:redis] || Pool.new(options.slice(:url)), options.fetch(:namespace, "web"),

@@ -34,7 +34,9 @@ module Cloakroom
       #   device        the RememberedDevices::Device of a linked cookie, or nil
       #   is_shared     whether the cookie is one of the SharedCookies
       #   renew_before  the session option +renew+ from before Warden set it for this login
-      AcceptedCookie = Struct.new(:cookie, :resource, :user, :device, :is_shared, :renew_before, keyword_init: true) do
+      #   record        the session that the check of the cookie has already begun, or nil
+      AcceptedCookie = Struct.new(:cookie, :resource, :user, :device, :is_shared, :renew_before, :record,
+                                  keyword_init: true) do
         def inspect = "#<AcceptedCookie #{user}>"
 
         # Whether a new session would take the place of one that the user has.
@@ -90,13 +92,14 @@ module Cloakroom
       end
 
       # Whether the scope's cookie, which Devise has validated for +resource+, may log in. Deletes one that has ended.
-      def accept_cookie?(mapping, resource)
+      # +will_store+ is false if Warden keeps the user for this request only.
+      def accept_cookie?(mapping, resource, will_store:)
         cookie = RememberCookie.read(@request.cookie_jar, mapping)
         return true unless cookie # The application has its own cookie format, which the store leaves to Devise.
         return false if logged_out?
 
         candidate = look_up(cookie, resource)
-        if ended?(candidate)
+        if ended?(candidate, will_store)
           links.delete_ended(cookie)
           return false
         end
@@ -231,13 +234,13 @@ module Cloakroom
       # A linked cookie ends with its device. If that device is its user's own, nothing else needs checking, because a
       # revocation would have ended it. For an unlinked cookie, or a device of another scope's user, the server is
       # asked.
-      def ended?(candidate)
+      def ended?(candidate, will_store)
         cookie = candidate.cookie
         return true if cookie.expired?
         return true if cookie.link && candidate.device.nil?
         return false if candidate.user.nil? || candidate.user == candidate.device&.user
 
-        @devices.revoked?(candidate.user, cookie)
+        cookie_logins.revoked?(candidate, will_store: will_store)
       end
 
       def accept(accepted)

@@ -10,6 +10,23 @@ module Cloakroom
         @links = links
       end
 
+      # Whether a block or a revocation has ended the cookie of +candidate+. For an unlinked cookie, Client#end_device
+      # counts as a revocation too. If the cookie will begin a device, that login is the check, because a trial login
+      # would leave a logout in the user's history.
+      def revoked?(candidate, will_store:)
+        user = candidate.user
+        cookie = candidate.cookie
+        return true if !cookie.link && @devices.revoked?(Client.unlinked_cookies_name(user), cookie)
+
+        begins_device = will_store && !cookie.link && classify_login(candidate) == :begin_device
+        return @devices.revoked?(user, cookie) unless begins_device
+
+        candidate.record = begin_session(user, cookie.issued)
+        false
+      rescue NoSession, Blocked
+        true
+      end
+
       # Logs in the user of a RememberMe::AcceptedCookie, whom Warden has just stored in the session object. If the
       # server refuses that, this raises, and the request still has the session with which it arrived.
       def log_in(accepted)
@@ -91,14 +108,20 @@ module Cloakroom
       end
 
       def begin_device(accepted)
-        began = @state.logins.credentials.began(accepted.user, revocations_count_from(accepted))
-        tab_session = TabSession.new(@state, accepted.user, began)
-        record = tab_session.find_or_create
-        @state.on_close { tab_session.close }
+        user = accepted.user
+        record = accepted.record
+        record ||= begin_session(user, @state.logins.credentials.began(user, revocations_count_from(accepted)))
         store_data(record)
         continue_in(record)
         core.record_shared_login
-        @links.record_automatic_login(accepted.cookie, accepted.user) unless accepted.is_shared
+        @links.record_automatic_login(accepted.cookie, user) unless accepted.is_shared
+      end
+
+      def begin_session(user, began)
+        tab_session = TabSession.new(@state, user, began)
+        record = tab_session.find_or_create
+        @state.on_close { tab_session.close }
+        record
       end
 
       # Writes the request's data to +record+ before the request depends on it, because the server may have no memory.

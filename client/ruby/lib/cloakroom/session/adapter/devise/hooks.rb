@@ -75,7 +75,7 @@ module Cloakroom
           remember_me = env[RememberMe::KEY]
           return super unless remember_me
 
-          is_accepted = remember_me.accept_cookie?(mapping, resource)
+          is_accepted = remember_me.accept_cookie?(mapping, resource, will_store: store?)
           return false unless is_accepted
 
           super

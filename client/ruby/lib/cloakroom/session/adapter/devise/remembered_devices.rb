@@ -80,10 +80,9 @@ module Cloakroom
       end
 
       # Whether the user is blocked, or was revoked after the cookie was issued. This takes a trial login, because the
-      # server reveals it only by rejecting one. For an unlinked cookie, Client#end_device also counts as a revocation.
+      # server reveals it only by rejecting one.
       def revoked?(user, cookie)
         try_login(user, cookie)
-        try_login(Client.unlinked_cookies_name(user), cookie) unless cookie.link
         false
       rescue NoSession, Blocked
         true
