@@ -329,6 +329,13 @@ NamedSession FindNamedSession(const SessionSpace& space, std::string_view ns, st
 
 namespace {
 
+/// A revocation must outlast whatever can still log in with an earlier time. That includes a
+/// framework's own remember cookie or session, which a browser keeps for at most 400 days.
+TimeMs RememberedUntil(const SessionPolicy& policy, TimeMs now) {
+  constexpr TimeMs kCookieMsMax = 400 * kDayMs;
+  return now + std::max(policy.abs_ms, kCookieMsMax);
+}
+
 /// Removes the copies that a slot migration has left of a user's sessions, as its sweep is about
 /// to. Revoking a copy would end its old ids in this shard, which must still lead to a spared
 /// session.
@@ -361,7 +368,7 @@ size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_vi
   op.user = user;
   op.has_except = except.live.has_value();
   op.except = except.live.value_or(SessionKey{});
-  op.until = now + policy.abs_ms;
+  op.until = RememberedUntil(policy, now);
   op.tombstone_until = now + policy.tombstone_ms;
   if (LogsEndDetails(space, policy)) op.by = by;
   if (found != nullptr && SharesRevocation(space, *found, user, memory_is_full && ended == 0, now))
@@ -384,7 +391,7 @@ size_t EndSessionsOfBlocked(const SessionSpace& space, std::string_view ns, std:
   Add(batch, SessionMarkUserOp{.ns = ns,
                                .user = user,
                                .except = {},
-                               .until = now + policy.abs_ms,
+                               .until = RememberedUntil(policy, now),
                                .tombstone_until = now + policy.tombstone_ms,
                                .by = by,
                                .blocks = true});
@@ -419,7 +426,7 @@ uint64_t RevokeNamespace(const SessionSpace& space, std::string_view ns, TimeMs 
                                .user = kEveryUser,
                                .has_except = false,
                                .except = {},
-                               .until = now + policy.abs_ms,
+                               .until = RememberedUntil(policy, now),
                                .tombstone_until = now});
   if (found == nullptr || found->counts.live == 0) return 0;
   const uint64_t ended = space.OwnCountsOf(found, now).live;

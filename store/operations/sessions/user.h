@@ -81,9 +81,9 @@ struct NamedSession {
                                             std::string_view user, std::string_view token,
                                             bool may_write, TimeMs now, WriteBatch& batch);
 
-/// Ends all of a user's sessions except `except` with one revocation op, in O(1). Until the
-/// namespace's absolute timeout has passed, logins with an earlier authentication time are
-/// rejected. Returns how many sessions ended.
+/// Ends all of a user's sessions except `except` with one revocation op, in O(1). Logins with an
+/// earlier authentication time are then rejected for 400 days, or for the namespace's absolute
+/// timeout if that is longer. Returns how many sessions ended.
 ///   memory_is_full  a revocation that frees no session may be shared: see SharesRevocation
 size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_view user,
                   const NamedSession& except, TimeMs now, WriteBatch& batch,

@@ -471,6 +471,24 @@ TEST_F(SessionModuleTest, TimesAreShownByTheWallClock) {
   EXPECT_EQ(h.Run("SESSION.TOUCH", token), Int(10'000));
 }
 
+// A framework's remember cookie can last a year, whatever the policy says.
+TEST_F(SessionModuleTest, ARevocationOutlastsTheCookiesThatItHasEnded) {
+  const std::string issued = std::to_string(Now());
+  h.clock.Advance(100);
+  h.Run("SESSION.REVOKE", "shop", "ana", "ALL");
+  h.Run("SESSION.BLOCK", "shop", "bob", "FOR", "60");
+  h.Run("SESSION.REVOKEALL", "blog");
+  const auto logins = [&] {
+    return std::vector{h.Run("SESSION.CREATE", "shop", "ana", "AUTHAT", issued),
+                       h.Run("SESSION.CREATE", "shop", "bob", "AUTHAT", issued),
+                       h.Run("SESSION.CREATE", "blog", "eve", "AUTHAT", issued)};
+  };
+  h.clock.Advance(400 * kDayMs - 1);
+  EXPECT_THAT(logins(), testing::Each(testing::StartsWith("-REVOKED ")));
+  h.clock.Advance(1);
+  EXPECT_THAT(logins(), testing::Each(testing::StartsWith("*12")));
+}
+
 // An application checks a password, then all users are logged out. Then the clock is set back by an
 // hour.
 TEST_F(SessionModuleTest, AClockThatIsSetBackLetsNoOldLoginIn) {

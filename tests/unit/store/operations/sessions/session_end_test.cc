@@ -67,6 +67,7 @@ TEST_F(SessionTest, CapEvictsTheOldestOfThoseSeenAtOnce) {
 
 // A login that is on its way while the user logs out everywhere must not survive it.
 TEST_F(SessionTest, RevokeAllHoldsForLoginsCheckedBeforeIt) {
+  Policy("abs", "500d");
   const IssuedSession old = Create("ana");
   EXPECT_EQ(RevokeUser(space(), "shop", "ana", {}, shard.now, shard.batch), 1U);
   shard.Commit();
@@ -79,7 +80,7 @@ TEST_F(SessionTest, RevokeAllHoldsForLoginsCheckedBeforeIt) {
   request.auth_at.reset();
   EXPECT_EQ(Create(request).version, 1U) << "unchecked";
   request.auth_at = shard.now;
-  shard.now += 30 * kDayMs - 1;
+  shard.now += 500 * kDayMs - 1;
   EXPECT_EQ(Create(request).version, 0U);
   shard.now += 1;
   EXPECT_EQ(Create(request).version, 1U) << "kept for the namespace's abs";
