@@ -41,7 +41,7 @@ class Issuer(Record, DeviceState):
     # cookie is None again after a login. RequestCookie explains `form`.
     request_cookie: str | None = None
     form: tuple[str, ...] = ()
-    form_token: str = ""  # A random value that only this browser has sent with the form, if any.
+    form_token: str = ""  # During a login, a random value that only this browser's form has.
     find_header: FindHeader | None = None  # The framework sets it if it has the request's headers.
     is_known_late = False  # The last result of `cookie_was_replaced`.
     is_skipped = False  # Whether the option `skip` excludes this request.
@@ -57,7 +57,7 @@ class Issuer(Record, DeviceState):
 
     def __getstate__(self) -> dict[str, Any]:
         """Copies and pickles of a session contain neither the request's headers nor secrets."""
-        return vars(self) | {"find_header": None, "form_token": "", "_servers_secrets": {}}
+        return vars(self) | {"find_header": None, "_servers_secrets": {}}
 
     def require_store(self) -> None:
         if self.is_skipped:

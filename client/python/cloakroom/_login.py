@@ -108,7 +108,6 @@ class Login(Issuer):
                 raise
             yield from self._log_in(user, new, is_reauth)
         self._left_session = None
-        self.form_token = ""
         self._has_ended_earlier_tokens = True
         self.ignore_request_cookie()
         presented = presented_tokens(self.store.namespace)
@@ -205,7 +204,7 @@ class Login(Issuer):
         with contextlib.suppress(*_DUPLICATE_GONE):
             if token and (yield from self._join_if_current(token, user, new)):
                 return
-            if not token and not is_reauth and (yield from self._log_in_by_form(user, new)):
+            if not is_reauth and (yield from self._log_in_by_form(user, new)):
                 return
         yield from self._log_in_with_random_id(user, new, is_reauth)
 
@@ -429,7 +428,9 @@ class Login(Issuer):
         args = self._new_session_args(user, new, version)
         if replaces_device:
             args += ["MAX", 0, "EVICT"]
-        token = self.next_token(user)
+        # A duplicate that has lost the cookie's session just now logs in by its form.
+        ids = self._ids_of_form(user)
+        token = ids[-1] if ids else self.next_token(user)
         rotate = functools.partial(self.store.on, "ROTATE", placeholder, "TO", token, "USER", user,
                                    *args)
         rotate_once = functools.partial(self.store.rotate_once, rotate)

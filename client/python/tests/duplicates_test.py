@@ -294,6 +294,24 @@ class DjangoFormTest(DjangoCase):
               mock.patch.object(_clock, "now", return_value=_clock.now())):
             self.assertEqual(([self.submit()], self.devices()), (keys, 1))
 
+    def test_duplicate_can_overtake_a_login_that_has_ended_another_users_session(self):
+        def overtaken(*args):
+            keys.append(self.submit(key=bobs))
+            return rotate(*args)
+
+        self.visit(lambda request: auth.login(request, BOB))
+        bobs = self.key
+        rotate = Login._rotate_placeholder
+        keys = []
+        with (mock.patch.object(Login, "_rotate_placeholder", overtaken),
+              mock.patch.object(_clock, "now", return_value=_clock.now())):
+            self.assertEqual(([self.submit(key=bobs)], self.devices()), (keys, 1))
+
+    def test_double_click_over_another_users_session_makes_one_device(self):
+        self.visit(lambda request: auth.login(request, BOB))
+        keys = {self.submit(key=self.key) for _ in range(2)}
+        self.assertEqual((len(keys), self.devices(), cloakroom().devices(BOB.pk)), (1, 1, []))
+
     def test_other_browsers_and_scripts_get_devices_of_their_own(self):
         constant = "a" * 32, "a" * 32
         keys = {self.submit(form) for form in (self.form, self.show_form(), constant, constant)}

@@ -64,6 +64,8 @@ def _store_login(request: Any = None, user: Any = None, **_: Any) -> None:
         if hasattr(request, "auser"):
             request.auser = lambda: auth.aget_user(request)
         raise
+    finally:  # A deferred login has already announced its key.
+        session._core.form_token = ""
 
 
 def _send_new_cookie(session: SessionStore, response: Any, value: str) -> None:
