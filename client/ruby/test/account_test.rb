@@ -64,6 +64,18 @@ class AccountTest < Minitest::Test
     assert_equal [0, ["user deactivated"]], outcome
   end
 
+  def test_history_names_a_lock_and_no_check_of_the_locked_users_cookie
+    older = device
+    cookie = Member.serialize_into_cookie(@member)
+    older.run { cookies.signed[:remember_member_token] = cookie }
+    @member.lock_access!(send_instructions: false)
+    2.times { older.run { catch(:warden) { member_signed_in? } } }
+    assert_equal [1, []], outcome
+    assert_empty @client.call("SESSION.ENDED", "site", "member:#{@member.id}")
+    refute member?
+    assert_equal [0, ["user deactivated"]], outcome
+  end
+
   def test_user_whose_lock_has_a_time_limit_can_still_be_deactivated
     @member.lock_access!(send_instructions: false)
     @member.update!(closed_at: Time.now)

@@ -93,6 +93,7 @@ class DeviseTest < Minitest::Test
   def test_legacy_remember_cookie_ends_with_any_device_that_may_hold_it
     @client.call("SESSION.POLICY", "site", "SET", "history", 60)
     early, late = Array.new(2) { remembered_elsewhere }
+    @client.end_device(@user.id, handles.first)
     assert_predicate early, :in?
     end_an_unlinked_device
     assert_equal [false, true], [late.in?, early.restart.in?]
@@ -100,16 +101,29 @@ class DeviseTest < Minitest::Test
   end
 
   def test_copy_of_an_older_cookie_ends_with_the_device_that_has_linked_it
-    before = handles
-    copy = (owner = remembered_elsewhere).copy("remember_user_token")
-    assert_predicate owner, :in?
-    @client.end_device(@user.id, (handles - before).first)
-    assert_equal [false, false, true], [owner.in?, copy.in?, @laptop.restart.in?]
+    [false, true].each do |has_session|
+      before = handles
+      older, unused = Array.new(2) { remembered_elsewhere }
+      owner = has_session ? device.log_in(@user, remember: false) : device
+      owner.cookies["remember_user_token"] = older.cookies["remember_user_token"]
+      assert_predicate owner, :in?
+      @client.end_device(@user.id, (handles - before).first)
+      assert_equal [false, false, true, true], [owner.in?, older.in?, unused.in?, @laptop.restart.in?]
+    end
+  end
+
+  def history = @client.call("SESSION.ENDED", "site", @user.id).map { |each| each.each_slice(2).to_h["detail"] }
+
+  def test_history_tells_why_devise_has_logged_a_user_out
+    idle = device.log_in(@user, remember: false)
+    idle.run { user_session["last_request_at"] = 1 }
+    refute_predicate idle, :in?
+    assert_equal ["timed out in Devise"], history
   end
 
   def test_login_by_an_older_cookie_leaves_no_logout_in_the_history
     assert_predicate remembered_elsewhere, :in?
-    assert_empty @client.call("SESSION.ENDED", "site", @user.id)
+    assert_empty history
   end
 
   def test_older_cookie_is_deleted_after_a_revocation_or_a_block

@@ -126,8 +126,11 @@ class RailsTest < Minitest::Test
   end
 
   def test_misspelled_option_stops_the_start
-    @options = @options.merge(takeover: { since: Time.now })
-    assert_match(/:takeover: write :take_over/, assert_raises(ArgumentError) { middleware(nil) }.message)
+    correct = @options.merge(secure: true, secrets: [], expires: nil)
+    { takeover: :take_over, namspace: :namespace, expires_after: :expire_after }.each do |wrong, meant|
+      @options = correct.merge(wrong => 1)
+      assert_match(/:#{wrong}: write :#{meant}/, assert_raises(ArgumentError) { middleware(nil) }.message)
+    end
   end
 
   def middleware(app) = ActionDispatch::Session::CloakroomStore.new(app, @options)

@@ -40,6 +40,8 @@ module Cloakroom
       # The keys that a request reads with its session.
       REQUEST_META = [*PRIVATE_META, Meta::ACTING_AS, Meta::LABEL].freeze
       PASSWORD_CHANGED = "password changed"
+      DEVICE_LOGGED_OUT = "device logged out"
+      REPLACED_BY_LOGIN = "replaced by a login"
       TIMES = %i[created seen deadline ended].freeze
       EXPLAIN_PAUSE_MS = 60_000
       private_constant :TIMES, :EXPLAIN_PAUSE_MS
@@ -67,8 +69,11 @@ module Cloakroom
         "cloakroom.#{purpose}:#{tagged}".byteslice(0, 1024)
       end
 
-      # The name whose revocation ends those remember cookies of +user+ that are not linked to a device.
-      def self.unlinked_cookies_name(user) = reserved("untied", user)
+      # The name whose revocation ends those remember cookies of +user+ that are not linked to a device. With a link id,
+      # it ends only the cookie that has led to that link, and its copies.
+      def self.unlinked_cookies_name(user, link_id = nil)
+        reserved(link_id ? "untied.#{LinkMeta.origin(link_id)}" : "untied", user)
+      end
 
       # +user+, +serializer+ and +impersonator+ are the store's options. Only #update_all_devices needs them.
       def initialize(redis, namespace, user: nil, serializer: Marshal, impersonator: nil)
@@ -96,7 +101,7 @@ module Cloakroom
       def end_device(user, handle, reason: nil)
         user = Users.name_of(user)
         revoke_unlinked_cookies(user, handle)
-        ended = revoke(user, ["HANDLE", 1, handle], reason, "device logged out").positive?
+        ended = revoke(user, ["HANDLE", 1, handle], reason, DEVICE_LOGGED_OUT).positive?
         listener&.device_ended(handle) if ended
         ended
       end
@@ -135,8 +140,8 @@ module Cloakroom
       end
 
       # Ends sessions in an ordinary login or logout, and returns how many.
-      def log_out_handles(user, handles)
-        connection.insist("SESSION.REVOKE", namespace, user, "HANDLE", handles.size, *handles)
+      def log_out_handles(user, handles, reason = DEVICE_LOGGED_OUT)
+        connection.insist("SESSION.REVOKE", namespace, user, "HANDLE", handles.size, *handles, "REASON", reason)
       end
 
       # Tells the history why the store or the framework has just logged a session out. This never fails. If the
@@ -207,12 +212,14 @@ module Cloakroom
         token ? ["EXCEPT", stored_token(token)] : []
       end
 
-      # The device's browser may have an unlinked remember cookie, or somebody a copy from before it was linked. So this
-      # method revokes all of the user's unlinked cookies, by recording a revocation time on the server.
+      # Somebody may have a copy of the device's remember cookie from before it was linked. A device without a link may
+      # have any of the user's unlinked cookies. This ends them, by recording a revocation time on the server.
       def revoke_unlinked_cookies(user, handle)
-        return unless meta_by_handle(user).key?(handle)
+        meta = meta_by_handle(user)[handle]
+        return unless meta
 
-        connection.once("SESSION.REVOKE", namespace, Client.unlinked_cookies_name(user), "ALL")
+        name = Client.unlinked_cookies_name(user, LinkMeta.link_id(meta[LinkMeta::KEY]))
+        connection.once("SESSION.REVOKE", namespace, name, "ALL")
       end
 
       def list(user, *options)

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "did_you_mean/levenshtein"
 require_relative "pool"
 
 module Cloakroom
@@ -74,10 +75,12 @@ module Cloakroom
 
       private
 
-      # Rack takes any other option for an attribute of the cookie, so a misspelled one would have no effect.
+      # Rack takes any other option for an attribute of the cookie, so a misspelled one would have no effect. Short
+      # names must match exactly, because Rack has similar ones, such as +secure+ and +secrets+.
       def check_spelling(options)
-        (options.keys - OPTIONS).each do |name|
-          meant = OPTIONS.find { |option| option.to_s.delete("_").casecmp?(name.to_s.delete("_")) }
+        known = [*OPTIONS, :expire_after]
+        (options.keys - known).each do |name|
+          meant = known.find { |option| DidYouMean::Levenshtein.distance(option.to_s, name.to_s) <= option.size / 8 }
           raise ArgumentError, "there is no option #{name.inspect}: write #{meant.inspect}" if meant
         end
       end

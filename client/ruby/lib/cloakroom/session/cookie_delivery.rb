@@ -75,7 +75,7 @@ module Cloakroom
         tokens = @previous_sessions.select { |session| session.user && !session.id_unusable? }.map(&:token)
         end_previous_session(successor)
         end_previous_sessions
-        tokens.each { |token| @config.client.explain(token, "replaced by a login") }
+        tokens.each { |token| @config.client.explain(token, Client::REPLACED_BY_LOGIN) }
       end
 
       # Ends the session of the cookie id after the login +successor+, and leaves a Placeholder. That needs an id which

@@ -26,6 +26,9 @@ module Cloakroom
 
       def self.link_id?(value, link_id) = value&.start_with?("#{link_id} ")
 
+      # The part of a link id that tells which unlinked cookie has led to it, if any has.
+      def self.origin(link_id) = link_id[0, 16]
+
       def self.seconds(value) = value.split.last&.to_i
 
       def self.linked_without_secret?(value) = value.split.size == 2

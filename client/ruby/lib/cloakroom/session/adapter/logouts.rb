@@ -9,7 +9,9 @@ module Cloakroom
     # then wait for #complete, which runs before the session is saved, and even if the request fails.
     class Logouts
       CUSTOMERS_PASSWORD_CHANGED = "password of the impersonated user changed"
-      private_constant :CUSTOMERS_PASSWORD_CHANGED
+      TIMED_OUT = "timed out in Devise"
+      DEACTIVATED = "user deactivated"
+      private_constant :CUSTOMERS_PASSWORD_CHANGED, :TIMED_OUT, :DEACTIVATED
 
       # The first user whose key the request has deleted.
       attr_reader :first_user
@@ -18,6 +20,7 @@ module Cloakroom
         @state = state
         @users = state.users
         @deferred = []
+        @fetched = {} # By scope, the user whom Warden has found, and the token of her session.
       end
 
       # If the deleted +key+ named a stored user, logs that user out. Warden's data for the scope go too.
@@ -44,6 +47,19 @@ module Cloakroom
         return unless stored.password_changed?
 
         explain(is_customer ? CUSTOMERS_PASSWORD_CHANGED : Client::PASSWORD_CHANGED)
+      end
+
+      def user_fetched(scope, record)
+        @fetched[scope] = [record, core.record.token] if core.user
+      end
+
+      # Warden fails with +message+. If Devise has logged out the user whom it had fetched, the history says why.
+      def user_rejected(scope, message)
+        record, token = @fetched.delete(scope)
+        is_inactive = record.respond_to?(:active_for_authentication?) && !record.active_for_authentication?
+        return unless token && (is_inactive || message == :timeout)
+
+        @state.on_close { @state.client.explain(token, is_inactive ? DEACTIVATED : TIMED_OUT) }
       end
 
       # Runs the block, which is an effect of the logout of +user+, now or in #complete.

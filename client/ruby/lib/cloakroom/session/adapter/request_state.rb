@@ -60,7 +60,7 @@ module Cloakroom
 
       # Lets #close run the block, whether or not the request has succeeded.
       def on_close(&block)
-        @on_close = block
+        @on_close = [*@on_close, block]
       end
 
       # Records that the application has asked for the employee, as it must before it lets him switch customers.
@@ -226,7 +226,7 @@ module Cloakroom
       def close
         synchronize do
           abandon unless @stage == :sent
-          @on_close&.call
+          @on_close&.each(&:call)
         ensure
           @activity&.finish
         end

@@ -309,13 +309,15 @@ module Cloakroom
         return link_ids.after(core.link_id) if ends_earlier_cookies?
         return core.link_id if core.link_id
 
-        cookie = @automatic_logins.keys.first
+        cookie = @automatic_logins.keys.first || sent_cookies.find { |sent| sent.link.nil? && logged_in?(sent) }
         cookie ? link_ids.for_automatic_login(cookie) : link_ids.after(nil)
       end
 
       # A browser restores several tabs, and each logs in with the same cookie, which cannot resume a device. Tabs that
       # share no TabSession store sessions with the same link id. Only the most recently used one stays.
-      def end_devices_of_other_tabs(link) = @devices.end_by_link_id(link.owner, link.id, keep: 1)
+      def end_devices_of_other_tabs(link)
+        @devices.end_by_link_id(link.owner, link.id, Client::REPLACED_BY_LOGIN, keep: 1)
+      end
 
       # Ends the devices to which the browser's cookies were linked before. +link+ is their new link, or nil.
       def end_previous_devices(link, cookies)
@@ -324,7 +326,7 @@ module Cloakroom
         previous_links.each do |previous|
           next if own_link?(previous) || previous.same_device?(link)
 
-          @devices.end_device(previous)
+          @devices.end_device(previous, Client::REPLACED_BY_LOGIN)
         end
       end
 

@@ -16,7 +16,7 @@ module Cloakroom
       def revoked?(candidate, will_store:)
         user = candidate.user
         cookie = candidate.cookie
-        return true if !cookie.link && @devices.revoked?(Client.unlinked_cookies_name(user), cookie)
+        return true if !cookie.link && @devices.unlinked_ended?(user, cookie)
 
         begins_device = will_store && !cookie.link && classify_login(candidate) == :begin_device
         return @devices.revoked?(user, cookie) unless begins_device

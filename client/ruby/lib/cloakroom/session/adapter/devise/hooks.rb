@@ -75,10 +75,7 @@ module Cloakroom
           remember_me = env[RememberMe::KEY]
           return super unless remember_me
 
-          is_accepted = remember_me.accept_cookie?(mapping, resource, will_store: store?)
-          return false unless is_accepted
-
-          super
+          super && remember_me.accept_cookie?(mapping, resource, will_store: store?)
         end
       end
 
@@ -205,8 +202,15 @@ module Cloakroom
         end
       end
 
-      Warden::Manager.prepend_after_fetch do |_, warden, options|
-        DeviseTimeouts.check_employee(warden, options[:scope]) if warden.env[RememberMe::KEY]
+      Warden::Manager.prepend_after_fetch do |record, warden, options|
+        next unless warden.env[RememberMe::KEY]
+
+        warden.env[RequestState::KEY].logins.logouts.user_fetched(options[:scope], record)
+        DeviseTimeouts.check_employee(warden, options[:scope])
+      end
+
+      Warden::Manager.before_failure do |env, options|
+        env[RequestState::KEY]&.logins&.logouts&.user_rejected(options[:scope], options[:message])
       end
 
       Warden::Manager.after_failed_fetch do |_, warden, options|

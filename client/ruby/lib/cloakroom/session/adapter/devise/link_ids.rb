@@ -20,7 +20,8 @@ module Cloakroom
         computer = @state.browser.meta.to_h { |name, value| [name.to_s.b, value.b] }
         return cookie.fingerprint unless used_by_another?(cookie.fingerprint, computer)
 
-        digest("#{cookie.fingerprint} #{computer.flatten.map(&:dump).join(" ")}")
+        origin = LinkMeta.origin(cookie.fingerprint)
+        origin + digest("#{cookie.fingerprint} #{computer.flatten.map(&:dump).join(" ")}")[origin.size..]
       end
 
       private

@@ -65,18 +65,18 @@ module Cloakroom
       end
 
       # Logs the device of a link out. Returns :ended, or :none if there was none.
-      def end_device(link)
+      def end_device(link, reason = Client::DEVICE_LOGGED_OUT)
         has_ended = @secrets.forget(link.secret) if link.secret
         return :ended if has_ended
 
-        count = end_by_link_id(link.owner, link.id)
+        count = end_by_link_id(link.owner, link.id, reason)
         count.positive? ? :ended : :none
       end
 
       # Ends the sessions with this link id, except for the +keep+ most recently used ones. Returns how many.
-      def end_by_link_id(owner, link_id, keep: 0)
+      def end_by_link_id(owner, link_id, reason, keep: 0)
         handles = handles_with_link_id(owner, link_id).drop(keep)
-        handles.empty? ? 0 : @client.log_out_handles(owner, handles)
+        handles.empty? ? 0 : @client.log_out_handles(owner, handles, reason)
       end
 
       # Whether the user is blocked, or was revoked after the cookie was issued. This takes a trial login, because the
@@ -86,6 +86,11 @@ module Cloakroom
         false
       rescue NoSession, Blocked
         true
+      end
+
+      # Whether Client#end_device has ended an unlinked cookie.
+      def unlinked_ended?(user, cookie)
+        [nil, cookie.fingerprint].any? { |link_id| revoked?(Client.unlinked_cookies_name(user, link_id), cookie) }
       end
 
       private
