@@ -108,7 +108,7 @@ class DeviseTest < Minitest::Test
       owner.cookies["remember_user_token"] = older.cookies["remember_user_token"]
       assert_predicate owner, :in?
       @client.end_device(@user.id, (handles - before).first)
-      assert_equal [false, false, true, true], [owner.in?, older.in?, unused.in?, @laptop.restart.in?]
+      assert_equal [false, false, true, true], [owner, older, unused, @laptop.restart].map(&:in?)
     end
   end
 

@@ -309,9 +309,11 @@ module Cloakroom
         return link_ids.after(core.link_id) if ends_earlier_cookies?
         return core.link_id if core.link_id
 
-        cookie = @automatic_logins.keys.first || sent_cookies.find { |sent| sent.link.nil? && logged_in?(sent) }
+        cookie = @automatic_logins.keys.first || own_unlinked_cookie
         cookie ? link_ids.for_automatic_login(cookie) : link_ids.after(nil)
       end
+
+      def own_unlinked_cookie = sent_cookies.find { |cookie| cookie.link.nil? && logged_in?(cookie) }
 
       # A browser restores several tabs, and each logs in with the same cookie, which cannot resume a device. Tabs that
       # share no TabSession store sessions with the same link id. Only the most recently used one stays.
