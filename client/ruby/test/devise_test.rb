@@ -112,7 +112,10 @@ class DeviseTest < Minitest::Test
     end
   end
 
-  def history = @client.call("SESSION.ENDED", "site", @user.id).map { |each| each.each_slice(2).to_h["detail"] }
+  # The details of all records, including those that +ended_devices+ leaves out.
+  def history
+    @client.call("SESSION.ENDED", "site", @user.id).map { |record| Cloakroom::Session::Client.pairs(record)["detail"] }
+  end
 
   def test_history_tells_why_devise_has_logged_a_user_out
     idle = device.log_in(@user, remember: false)
